@@ -11,6 +11,7 @@
 #include <system_error>
 
 #include "capi/calls/arguments.h"
+#include "capi/credentials.h"
 #include "capi/node_handle.h"
 #include "capi/options.h"
 #include "capi/process/exit_flush.h"
@@ -24,7 +25,6 @@
 #include "core/modules/fleet/fleet.h"
 #include "core/modules/stores/stores.h"
 #include "core/node/container.h"
-#include "core/node/forming_protocol.h"
 
 using aspen::Code;
 using aspen::Error;
@@ -161,6 +161,7 @@ Result<> convert_mesh_options(const aspen_node_options_t& in, NodeOptions& optio
   network.advertise_tcp = text_or_empty(in.advertise_tcp);
   network.forward = text_or_empty(in.forward);
   network.silence_timeout = in.silence_timeout_ns;
+  options.during_restore = in.during_restore != 0;
   if (arguments.error()) return std::unexpected(*arguments.error());
   options.key_file = aspen::capi::given_path(in.key_file);
   if (options.key_file.empty() || in.mode == ASPEN_MODE_CLIENT) return {};
@@ -176,20 +177,12 @@ Result<> convert_secret(const aspen_node_options_t& in, NodeOptions& options) {
   const std::string path = text_or_empty(in.secret_file);
   if (path.empty() && options.peers.empty() && (in.expect == 0 || !options.restore_from.empty())) return {};
   if (path.empty()) return aspen::fail(Code::INVALID_ARGUMENT, "`expect` and `peers` need `secret_file`");
-  if (!options.ticket.empty() || (in.mode != ASPEN_MODE_JOIN && in.mode != ASPEN_MODE_CLIENT))
+  if (in.mode != ASPEN_MODE_CLIENT && (in.mode != ASPEN_MODE_JOIN || !options.ticket.empty()))
     return aspen::fail(Code::INVALID_ARGUMENT,
                        "`secret_file` takes the place of the ticket of JOIN or CLIENT");
-  std::ifstream file(path, std::ios::binary);
-  std::string text(2 * aspen::node::forming::kSecretBytesMax, '\0');
-  file.read(text.data(), static_cast<std::streamsize>(text.size()));
-  if (file.bad() || !file.is_open())
-    return aspen::fail(Code::IO, "cannot read the secret file {}: {}", path, std::strerror(errno));
-  text.resize(static_cast<size_t>(file.gcount()));
-  // Editors and shells differ in what they put around it.
-  if (text.starts_with("\xEF\xBB\xBF")) text.erase(0, 3);
-  text.erase(text.find_last_not_of(" \t\r\n") + 1);
-  options.secret = text.erase(0, text.find_first_not_of(" \t\r\n"));
-  if (options.secret.empty()) return aspen::fail(Code::INVALID_ARGUMENT, "the secret file {} is empty", path);
+  if (!options.ticket.empty() && (!options.peers.empty() || in.expect > 0))
+    return aspen::fail(Code::INVALID_ARGUMENT, "with `secret_file`, give either a ticket or `peers`");
+  ASPEN_TRY(options.secret, aspen::capi::read_secret(path));
   return {};
 }
 
@@ -200,7 +193,7 @@ Result<NodeOptions> convert(const aspen_node_options_t& in) {
   if (aspen::capi::simulated == nullptr) options.dir = aspen::without_links(options.dir);
   options.listen = text_or_empty(in.listen);
   options.advertise = text_or_empty(in.advertise);
-  options.ticket = text_or_empty(in.ticket);
+  ASPEN_CHECK(aspen::capi::convert_ticket(in.ticket, options));
   options.restore_from = aspen::capi::given_path(in.restore_from);
   ASPEN_CHECK(convert_secret(in, options));
   ASPEN_CHECK(check_mode(options, in.mode));

@@ -39,6 +39,7 @@ type apiDaemonMember struct {
 	position uint64
 	exits    uint64
 	lastExit string
+	job      string
 }
 
 func apiCopyDaemonMember(from *C.aspen_daemon_member_t, texts *apiTexts) apiDaemonMember {
@@ -49,6 +50,7 @@ func apiCopyDaemonMember(from *C.aspen_daemon_member_t, texts *apiTexts) apiDaem
 		uint64(from.position),
 		uint64(from.exits),
 		texts.get(3, from.last_exit),
+		texts.get(4, from.job),
 	}
 }
 
@@ -109,6 +111,7 @@ type apiSupervisorOptions struct {
 	tags     []string
 	where    []string
 	settings []string
+	payloads [][]byte
 }
 
 type apiSupervisorAddOptions struct {
@@ -117,6 +120,7 @@ type apiSupervisorAddOptions struct {
 	where    []string
 	settings []string
 	life     uint64
+	payloads [][]byte
 }
 
 type apiDaemonGroupEventOptions struct {
@@ -135,7 +139,8 @@ type apiDaemonLinkOptions struct {
 // apiDaemonSupervise creates a supervisor, which starts the daemons NAME/CHILD in order and restarts them
 // when they exit. A daemon's setting is shutdown_ns=N. A child with an empty kind and the setting
 // strategy=NAME is a nested supervisor, which also takes restarts_max, period_ns, backoff_ns and
-// backoff_max_ns; its children follow it, named CHILD/OTHER.
+// backoff_max_ns; its children follow it, named CHILD/OTHER. A child whose first setting is job=json or
+// job=bytes is a job, which also takes attempts_max and attempt_timeout_ns.
 func apiDaemonSupervise(ctx context.Context, node *Node, name string, children []string, kinds []string, given SupervisorOptions, own apiSupervisorOptions) (result apiDaemonGroup, err error) {
 	strategy := string(given.Strategy)
 	restartsMax := uint32(given.RestartsMax)
@@ -148,6 +153,7 @@ func apiDaemonSupervise(ctx context.Context, node *Node, name string, children [
 	isVolatile := bool(given.Volatile)
 	where := own.where
 	settings := own.settings
+	payloads := own.payloads
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -164,6 +170,7 @@ func apiDaemonSupervise(ctx context.Context, node *Node, name string, children [
 	cIsVolatile := apiFlag(isVolatile)
 	cWhere := in.textList("where", where)
 	cSettings := in.textList("settings", settings)
+	cPayloads := in.bytesList("payloads", payloads)
 	options := C.aspen_supervisor_options_t{struct_size: C.sizeof_aspen_supervisor_options_t, timeout_ns: timeout(ctx)}
 	options.strategy = cStrategy
 	options.restarts_max = cRestartsMax
@@ -176,6 +183,7 @@ func apiDaemonSupervise(ctx context.Context, node *Node, name string, children [
 	options.is_volatile = cIsVolatile
 	options.where, options.where_count = cWhere, C.size_t(len(where))
 	options.settings, options.settings_count = cSettings, C.size_t(len(settings))
+	options.payloads, options.payloads_count = cPayloads, C.size_t(len(payloads))
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_supervise(node.pointer, cName, cChildren, C.size_t(len(children)), cKinds, C.size_t(len(kinds)), &options, queue, tag, op)
 	})
@@ -194,6 +202,7 @@ func apiDaemonSupervisorAdd(ctx context.Context, node *Node, name string, childr
 	where := own.where
 	settings := own.settings
 	life := own.life
+	payloads := own.payloads
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -204,12 +213,14 @@ func apiDaemonSupervisorAdd(ctx context.Context, node *Node, name string, childr
 	cWhere := in.textList("where", where)
 	cSettings := in.textList("settings", settings)
 	cLife := C.uint64_t(life)
+	cPayloads := in.bytesList("payloads", payloads)
 	options := C.aspen_supervisor_add_options_t{struct_size: C.sizeof_aspen_supervisor_add_options_t, timeout_ns: timeout(ctx)}
 	options.restarts, options.restarts_count = cRestarts, C.size_t(len(restarts))
 	options.tags, options.tags_count = cTags, C.size_t(len(tags))
 	options.where, options.where_count = cWhere, C.size_t(len(where))
 	options.settings, options.settings_count = cSettings, C.size_t(len(settings))
 	options.life = cLife
+	options.payloads, options.payloads_count = cPayloads, C.size_t(len(payloads))
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_supervisor_add(node.pointer, cName, cChildren, C.size_t(len(children)), cKinds, C.size_t(len(kinds)), &options, queue, tag, op)
 	})
@@ -510,6 +521,7 @@ func apiDaemonGroupStop(ctx context.Context, node *Node, name string, life uint6
 }
 
 // apiDaemonLink links two daemons: when one exits for any reason but `normal`, so does the other.
+// JOB_ID.job names a job.
 func apiDaemonLink(ctx context.Context, node *Node, name string, other string, own apiDaemonLinkOptions) error {
 	trap := own.trap
 	life := own.life

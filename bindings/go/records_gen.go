@@ -36,7 +36,7 @@ type DaemonMember struct {
 	// a node id, if it has a host
 	Host string
 
-	// a daemon's phase, `stopped`, `standby` or `supervisor`
+	// a daemon's phase, `stopped`, `standby`, `supervisor`, or `waiting` for a worker
 	Phase string
 
 	// in a standby group: events that this copy has processed
@@ -46,6 +46,9 @@ type DaemonMember struct {
 
 	// its reason and message
 	LastExit string
+
+	// of a child that is a job: the id of its latest one
+	Job string
 }
 
 func toDaemonMember(from apiDaemonMember) DaemonMember {
@@ -56,6 +59,7 @@ func toDaemonMember(from apiDaemonMember) DaemonMember {
 		from.position,
 		from.exits,
 		from.lastExit,
+		from.job,
 	}
 }
 

@@ -23,6 +23,17 @@ func apiCopyScopeJob(from *C.aspen_scope_job_t, texts *apiTexts) apiScopeJob {
 	}
 }
 
+// A supervisor or a group that was made in a scope.
+type apiScopeGroup struct {
+	life uint64
+}
+
+func apiCopyScopeGroup(from *C.aspen_scope_group_t, texts *apiTexts) apiScopeGroup {
+	return apiScopeGroup{
+		uint64(from.life),
+	}
+}
+
 // Owns jobs and daemons. Closing or freeing it ends them, without waiting. Only its finalizer frees it,
 // so close may race with any call.
 type apiScope struct {
@@ -38,12 +49,16 @@ func (h *apiScope) close() {
 func (h *apiScope) free() { C.aspen_scope_free(h.pointer) }
 
 // apiScopeOpen opens a scope.
-func apiScopeOpen(ctx context.Context, node *Node, lease time.Duration) (result *apiScope, err error) {
+func apiScopeOpen(ctx context.Context, node *Node, lease time.Duration, name string, deadline time.Duration) (result *apiScope, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cLeaseNs := C.int64_t(lease)
+	cName := in.optionalText("name", name)
+	cDeadlineNs := C.int64_t(deadline)
 	options := C.aspen_scope_open_options_t{struct_size: C.sizeof_aspen_scope_open_options_t, timeout_ns: timeout(ctx)}
 	options.lease_ns = cLeaseNs
+	options.name = cName
+	options.deadline_ns = cDeadlineNs
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_scope_open(node.pointer, &options, queue, tag, op)
 	})
@@ -52,6 +67,29 @@ func apiScopeOpen(ctx context.Context, node *Node, lease time.Duration) (result 
 	}
 	defer op.free()
 	result = &apiScope{node, C.aspen_op_take_scope(op.result.op)}
+	runtime.SetFinalizer(result, (*apiScope).free)
+	return result, nil
+}
+
+// apiScopeOpenInner opens a scope that ends before this one.
+func apiScopeOpenInner(ctx context.Context, handle *apiScope, lease time.Duration, name string, deadline time.Duration) (result *apiScope, err error) {
+	var in apiInputs
+	defer in.release(handle)
+	cLeaseNs := C.int64_t(lease)
+	cName := in.optionalText("name", name)
+	cDeadlineNs := C.int64_t(deadline)
+	options := C.aspen_scope_open_options_t{struct_size: C.sizeof_aspen_scope_open_options_t, timeout_ns: timeout(ctx)}
+	options.lease_ns = cLeaseNs
+	options.name = cName
+	options.deadline_ns = cDeadlineNs
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_scope_open_inner(handle.pointer, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	result = &apiScope{handle.node, C.aspen_op_take_scope(op.result.op)}
 	runtime.SetFinalizer(result, (*apiScope).free)
 	return result, nil
 }
@@ -163,8 +201,152 @@ func apiScopeSpawn(ctx context.Context, handle *apiScope, kind string, name stri
 	return nil
 }
 
-// apiScopeFinish cancels the scope's jobs and waits for their handlers, and then shuts down and deletes
-// its daemons.
+// apiScopeSupervise as aspen_daemon_supervise, but it is stopped when the scope ends.
+func apiScopeSupervise(ctx context.Context, handle *apiScope, name string, children []string, kinds []string, given SupervisorOptions, own apiSupervisorOptions) (result apiScopeGroup, err error) {
+	strategy := string(given.Strategy)
+	restartsMax := uint32(given.RestartsMax)
+	period := time.Duration(given.Period)
+	backoff := time.Duration(given.Backoff)
+	backoffMax := time.Duration(given.BackoffMax)
+	restarts := own.restarts
+	tags := own.tags
+	spread := string(given.Spread)
+	isVolatile := bool(given.Volatile)
+	where := own.where
+	settings := own.settings
+	payloads := own.payloads
+	var in apiInputs
+	defer in.release(handle)
+	cName := in.text("name", name)
+	cChildren := in.textList("children", children)
+	cKinds := in.textList("kinds", kinds)
+	cStrategy := in.optionalText("strategy", strategy)
+	cRestartsMax := C.uint32_t(restartsMax)
+	cPeriodNs := C.int64_t(period)
+	cBackoffNs := C.int64_t(backoff)
+	cBackoffMaxNs := C.int64_t(backoffMax)
+	cRestarts := in.textList("restarts", restarts)
+	cTags := in.textList("tags", tags)
+	cSpread := in.optionalText("spread", spread)
+	cIsVolatile := apiFlag(isVolatile)
+	cWhere := in.textList("where", where)
+	cSettings := in.textList("settings", settings)
+	cPayloads := in.bytesList("payloads", payloads)
+	options := C.aspen_supervisor_options_t{struct_size: C.sizeof_aspen_supervisor_options_t, timeout_ns: timeout(ctx)}
+	options.strategy = cStrategy
+	options.restarts_max = cRestartsMax
+	options.period_ns = cPeriodNs
+	options.backoff_ns = cBackoffNs
+	options.backoff_max_ns = cBackoffMaxNs
+	options.restarts, options.restarts_count = cRestarts, C.size_t(len(restarts))
+	options.tags, options.tags_count = cTags, C.size_t(len(tags))
+	options.spread = cSpread
+	options.is_volatile = cIsVolatile
+	options.where, options.where_count = cWhere, C.size_t(len(where))
+	options.settings, options.settings_count = cSettings, C.size_t(len(settings))
+	options.payloads, options.payloads_count = cPayloads, C.size_t(len(payloads))
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_scope_supervise(handle.pointer, cName, cChildren, C.size_t(len(children)), cKinds, C.size_t(len(kinds)), &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopyScopeGroup(C.aspen_op_scope_group(op.result.op), nil), nil
+}
+
+// apiScopeReplicaGroup as aspen_daemon_replica_group, but it is stopped when the scope ends.
+func apiScopeReplicaGroup(ctx context.Context, handle *apiScope, kind string, name string, size uint32, given DaemonGroupOptions) (result apiScopeGroup, err error) {
+	tags := []string(given.Tags)
+	spread := string(given.Spread)
+	isVolatile := bool(given.Volatile)
+	where := string(given.Where)
+	var in apiInputs
+	defer in.release(handle)
+	cKind := in.text("kind", kind)
+	cName := in.text("name", name)
+	cSize := C.uint32_t(size)
+	cTags := in.textList("tags", tags)
+	cSpread := in.optionalText("spread", spread)
+	cIsVolatile := apiFlag(isVolatile)
+	cWhere := in.optionalText("where", where)
+	options := C.aspen_daemon_group_options_t{struct_size: C.sizeof_aspen_daemon_group_options_t, timeout_ns: timeout(ctx)}
+	options.tags, options.tags_count = cTags, C.size_t(len(tags))
+	options.spread = cSpread
+	options.is_volatile = cIsVolatile
+	options.where = cWhere
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_scope_replica_group(handle.pointer, cKind, cName, cSize, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopyScopeGroup(C.aspen_op_scope_group(op.result.op), nil), nil
+}
+
+// apiScopeStandbyGroup as aspen_daemon_standby_group, but it is stopped when the scope ends.
+func apiScopeStandbyGroup(ctx context.Context, handle *apiScope, kind string, name string, size uint32, given DaemonGroupOptions) (result apiScopeGroup, err error) {
+	tags := []string(given.Tags)
+	spread := string(given.Spread)
+	isVolatile := bool(given.Volatile)
+	where := string(given.Where)
+	var in apiInputs
+	defer in.release(handle)
+	cKind := in.text("kind", kind)
+	cName := in.text("name", name)
+	cSize := C.uint32_t(size)
+	cTags := in.textList("tags", tags)
+	cSpread := in.optionalText("spread", spread)
+	cIsVolatile := apiFlag(isVolatile)
+	cWhere := in.optionalText("where", where)
+	options := C.aspen_daemon_group_options_t{struct_size: C.sizeof_aspen_daemon_group_options_t, timeout_ns: timeout(ctx)}
+	options.tags, options.tags_count = cTags, C.size_t(len(tags))
+	options.spread = cSpread
+	options.is_volatile = cIsVolatile
+	options.where = cWhere
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_scope_standby_group(handle.pointer, cKind, cName, cSize, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopyScopeGroup(C.aspen_op_scope_group(op.result.op), nil), nil
+}
+
+// apiScopeForkGroup as aspen_daemon_fork_group, but it is stopped when the scope ends.
+func apiScopeForkGroup(ctx context.Context, handle *apiScope, parent string, name string, size uint32, given DaemonGroupOptions) (result apiScopeGroup, err error) {
+	tags := []string(given.Tags)
+	spread := string(given.Spread)
+	isVolatile := bool(given.Volatile)
+	where := string(given.Where)
+	var in apiInputs
+	defer in.release(handle)
+	cParent := in.text("parent", parent)
+	cName := in.text("name", name)
+	cSize := C.uint32_t(size)
+	cTags := in.textList("tags", tags)
+	cSpread := in.optionalText("spread", spread)
+	cIsVolatile := apiFlag(isVolatile)
+	cWhere := in.optionalText("where", where)
+	options := C.aspen_daemon_group_options_t{struct_size: C.sizeof_aspen_daemon_group_options_t, timeout_ns: timeout(ctx)}
+	options.tags, options.tags_count = cTags, C.size_t(len(tags))
+	options.spread = cSpread
+	options.is_volatile = cIsVolatile
+	options.where = cWhere
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_scope_fork_group(handle.pointer, cParent, cName, cSize, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopyScopeGroup(C.aspen_op_scope_group(op.result.op), nil), nil
+}
+
+// apiScopeFinish ends its inner scopes, cancels its jobs and waits for their handlers, and then stops its
+// daemons and groups.
 func apiScopeFinish(ctx context.Context, handle *apiScope) error {
 	var in apiInputs
 	defer in.release(handle)

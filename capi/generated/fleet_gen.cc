@@ -27,6 +27,7 @@ void export_daemon_member(capi::RecordStore& store, const aspen::daemon::MemberI
   store.set(from.position, to.position);
   store.set(from.exits, to.exits);
   store.set(from.last_exit, to.last_exit);
+  store.set(from.job, to.job);
 }
 
 void export_daemon_exit(capi::RecordStore& store, const aspen::daemon::ExitInfo& from,
@@ -132,7 +133,8 @@ int32_t aspen_daemon_supervise(aspen_node_t* node, const char* name, const char*
                      .spread = in.optional_text("spread", given.spread),
                      .is_volatile = given.is_volatile != 0,
                      .where = in.text_list("where", given.where, given.where_count),
-                     .settings = in.text_list("settings", given.settings, given.settings_count)}},
+                     .settings = in.text_list("settings", given.settings, given.settings_count),
+                     .payloads = in.bytes_list("payloads", given.payloads, given.payloads_count)}},
       &export_daemon_group);
 }
 
@@ -143,16 +145,18 @@ int32_t aspen_daemon_supervisor_add(aspen_node_t* node, const char* name, const 
   capi::ModuleCall in({.name = "daemon_supervisor_add"}, node, queue, tag, op);
   const auto given = in.options(options);
   in.about({name});
-  return in.submit(&aspen::daemon::Fleet::add_children,
-                   std::tuple{in.text("name", name), in.text_list("children", children, children_count),
-                              in.text_list("kinds", kinds, kinds_count),
-                              aspen::daemon::ChildOptions{
-                                  .restarts = in.text_list("restarts", given.restarts, given.restarts_count),
-                                  .tags = in.text_list("tags", given.tags, given.tags_count),
-                                  .where = in.text_list("where", given.where, given.where_count),
-                                  .settings = in.text_list("settings", given.settings, given.settings_count),
-                                  .life = given.life}},
-                   &export_daemon_group);
+  return in.submit(
+      &aspen::daemon::Fleet::add_children,
+      std::tuple{in.text("name", name), in.text_list("children", children, children_count),
+                 in.text_list("kinds", kinds, kinds_count),
+                 aspen::daemon::ChildOptions{
+                     .restarts = in.text_list("restarts", given.restarts, given.restarts_count),
+                     .tags = in.text_list("tags", given.tags, given.tags_count),
+                     .where = in.text_list("where", given.where, given.where_count),
+                     .settings = in.text_list("settings", given.settings, given.settings_count),
+                     .life = given.life,
+                     .payloads = in.bytes_list("payloads", given.payloads, given.payloads_count)}},
+      &export_daemon_group);
 }
 
 int32_t aspen_daemon_supervisor_remove(aspen_node_t* node, const char* name, const char* child,

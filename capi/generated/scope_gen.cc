@@ -13,6 +13,11 @@ void export_scope_job(capi::RecordStore& store, const aspen::jobs::Submitted& fr
   store.set(from.id, to.id);
 }
 
+void export_scope_group(capi::RecordStore& store, const aspen::daemon::GroupInfo& from,
+                        aspen_scope_group_t& to) {
+  store.set(from.life, to.life);
+}
+
 }  // namespace
 
 struct aspen_scope : capi::OpenHandle {
@@ -35,6 +40,10 @@ const aspen_scope_job_t* aspen_op_scope_job(const aspen_op_t* op) {
   return capi::record_of<aspen_scope_job_t>(op);
 }
 
+const aspen_scope_group_t* aspen_op_scope_group(const aspen_op_t* op) {
+  return capi::record_of<aspen_scope_group_t>(op);
+}
+
 void aspen_scope_open_options_init(aspen_scope_open_options_t* options, size_t struct_size) {
   capi::init_options(options, struct_size);
 }
@@ -47,8 +56,25 @@ int32_t aspen_scope_open(aspen_node_t* node, const aspen_scope_open_options_t* o
                          uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "scope_open", .read_only = true}, node, queue, tag, op);
   const auto given = in.options(options);
-  return in.submit(&aspen::scope::Scopes::open, std::tuple{in.duration("lease_ns", given.lease_ns)},
-                   &kScopeKind);
+  return in.submit(
+      &aspen::scope::Scopes::open,
+      std::tuple{aspen::scope::ScopeOptions{.lease = in.duration("lease_ns", given.lease_ns),
+                                            .name = in.optional_text("name", given.name),
+                                            .deadline = in.duration("deadline_ns", given.deadline_ns)}},
+      &kScopeKind);
+}
+
+int32_t aspen_scope_open_inner(aspen_scope_t* scope, const aspen_scope_open_options_t* options,
+                               aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "scope_open_inner", .read_only = true}, scope, queue, tag, op);
+  const auto given = in.options(options);
+  return in.submit(
+      &aspen::scope::Scopes::open_inner,
+      std::tuple{in.handle_id(),
+                 aspen::scope::ScopeOptions{.lease = in.duration("lease_ns", given.lease_ns),
+                                            .name = in.optional_text("name", given.name),
+                                            .deadline = in.duration("deadline_ns", given.deadline_ns)}},
+      &kScopeKind);
 }
 
 int32_t aspen_scope_submit(aspen_scope_t* scope, const char* kind, const void* payload, size_t payload_size,
@@ -93,6 +119,77 @@ int32_t aspen_scope_spawn(aspen_scope_t* scope, const char* kind, const char* na
           in.optional_text("parent", given.parent), in.text_list("tags", given.tags, given.tags_count),
           in.optional_text("spread", given.spread), in.optional_text("where", given.where), given.wait != 0},
       capi::Plain{});
+}
+
+int32_t aspen_scope_supervise(aspen_scope_t* scope, const char* name, const char* const* children,
+                              size_t children_count, const char* const* kinds, size_t kinds_count,
+                              const aspen_supervisor_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                              aspen_op_t** op) {
+  capi::ModuleCall in({.name = "scope_supervise"}, scope, queue, tag, op);
+  const auto given = in.options(options);
+  return in.submit(
+      &aspen::scope::Scopes::supervise,
+      std::tuple{in.handle_id(), in.text("name", name), in.text_list("children", children, children_count),
+                 in.text_list("kinds", kinds, kinds_count),
+                 aspen::daemon::SupervisorOptions{
+                     .strategy = in.optional_text("strategy", given.strategy),
+                     .restarts_max = given.restarts_max,
+                     .period = in.duration("period_ns", given.period_ns),
+                     .backoff = in.duration("backoff_ns", given.backoff_ns),
+                     .backoff_max = in.duration("backoff_max_ns", given.backoff_max_ns),
+                     .restarts = in.text_list("restarts", given.restarts, given.restarts_count),
+                     .tags = in.text_list("tags", given.tags, given.tags_count),
+                     .spread = in.optional_text("spread", given.spread),
+                     .is_volatile = given.is_volatile != 0,
+                     .where = in.text_list("where", given.where, given.where_count),
+                     .settings = in.text_list("settings", given.settings, given.settings_count),
+                     .payloads = in.bytes_list("payloads", given.payloads, given.payloads_count)}},
+      &export_scope_group);
+}
+
+int32_t aspen_scope_replica_group(aspen_scope_t* scope, const char* kind, const char* name, uint32_t size,
+                                  const aspen_daemon_group_options_t* options, aspen_cq_t* queue,
+                                  uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "scope_replica_group"}, scope, queue, tag, op);
+  const auto given = in.options(options);
+  return in.submit(
+      &aspen::scope::Scopes::replica_group,
+      std::tuple{in.handle_id(), in.text("kind", kind), in.text("name", name), size,
+                 aspen::daemon::GroupOptions{.tags = in.text_list("tags", given.tags, given.tags_count),
+                                             .spread = in.optional_text("spread", given.spread),
+                                             .is_volatile = given.is_volatile != 0,
+                                             .where = in.optional_text("where", given.where)}},
+      &export_scope_group);
+}
+
+int32_t aspen_scope_standby_group(aspen_scope_t* scope, const char* kind, const char* name, uint32_t size,
+                                  const aspen_daemon_group_options_t* options, aspen_cq_t* queue,
+                                  uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "scope_standby_group"}, scope, queue, tag, op);
+  const auto given = in.options(options);
+  return in.submit(
+      &aspen::scope::Scopes::standby_group,
+      std::tuple{in.handle_id(), in.text("kind", kind), in.text("name", name), size,
+                 aspen::daemon::GroupOptions{.tags = in.text_list("tags", given.tags, given.tags_count),
+                                             .spread = in.optional_text("spread", given.spread),
+                                             .is_volatile = given.is_volatile != 0,
+                                             .where = in.optional_text("where", given.where)}},
+      &export_scope_group);
+}
+
+int32_t aspen_scope_fork_group(aspen_scope_t* scope, const char* parent, const char* name, uint32_t size,
+                               const aspen_daemon_group_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                               aspen_op_t** op) {
+  capi::ModuleCall in({.name = "scope_fork_group"}, scope, queue, tag, op);
+  const auto given = in.options(options);
+  return in.submit(
+      &aspen::scope::Scopes::fork_group,
+      std::tuple{in.handle_id(), in.text("parent", parent), in.text("name", name), size,
+                 aspen::daemon::GroupOptions{.tags = in.text_list("tags", given.tags, given.tags_count),
+                                             .spread = in.optional_text("spread", given.spread),
+                                             .is_volatile = given.is_volatile != 0,
+                                             .where = in.optional_text("where", given.where)}},
+      &export_scope_group);
 }
 
 int32_t aspen_scope_finish(aspen_scope_t* scope, const aspen_scope_finish_options_t* options,

@@ -276,6 +276,8 @@ typedef struct aspen_node_options {
   const char* dir;       /* data directory, created when absent (its parent must exist) */
   const char* listen;    /* "host:port"; port 0: any */
   const char* advertise; /* "host:port" the others dial; NULL: the address listened on */
+  /* The text, or "@FILE". A running node takes a renewed ticket from that file
+   * (docs/operating/revocation.md). */
   const char* ticket;
   int64_t open_timeout_ns; /* until the node serves; 0: 30 s */
   int64_t heartbeat_ns;    /* of the consensus leader; 0: 50 ms; at least 1 ms. The same on all members. */
@@ -320,7 +322,8 @@ typedef struct aspen_node_options {
   uint64_t object_capacity_bytes;
   /* The rest is explained in docs/operating/scaling.md and docs/operating/deployment.md. */
   uint8_t data_only; /* JOIN only. 1: holds logs, blobs and named stores, but not the default store */
-  /* JOIN and CLIENT, instead of a ticket: a file with the secret that all nodes of the network share. */
+  /* JOIN and CLIENT, instead of a ticket: a file with the secret that all nodes of the network share, or with
+   * its root key. A CLIENT may have a ticket too, even a revoked or expired one, for the addresses in it. */
   const char* secret_file;
   uint32_t expect;          /* with a secret or `restore_from`: how many members the new cluster waits for */
   const char* const* peers; /* with a secret: "host:port" of other nodes; the node's own may be among them */
@@ -343,6 +346,9 @@ typedef struct aspen_node_options {
   const char* forward;
   /* How long running calls and subscriptions wait for a silent peer: 2 s to 1 h; 0: 30 s. */
   int64_t silence_timeout_ns;
+  /* CLIENT with the permission `admin`. 1: it also connects while the cluster is being restored. Such a
+   * client is for administration; stores, logs and blobs may still be missing. */
+  uint8_t during_restore;
 } aspen_node_options_t;
 
 /* The release whose defaults the node has. The text is static. */
@@ -420,7 +426,7 @@ ASPEN_API int32_t aspen_ticket_new(aspen_node_t* node, const aspen_ticket_option
 ASPEN_API int32_t aspen_node_ticket(aspen_node_t* node, int64_t valid_ns, aspen_cq_t* queue, uint64_t tag,
                                     aspen_op_t** op);
 /* Text: a JSON document, {"node_id","network_id","mode","role","trouble","address","leader","term","commit",
- * "applied","members":[{"node_id","address","role","leader","reachable","lag","trouble"}],
+ * "applied","members":[{"node_id","address","role","leader","reachable","lag","trouble","root_key"}],
  * "groups":[{"id","role","leader","term","commit","applied","voters","learners"}]}; of a client: as its
  * leader sees it. `role` is leader, follower, learner, candidate, client, removed, or failed: its disk has,
  * or its data are damaged, and it is to be started again or replaced. A member is `reachable` when it answers
@@ -447,6 +453,10 @@ ASPEN_API uint8_t aspen_verify_signature(const char* node_id, const char* purpos
  * "id"}, where `allow` lists its permissions, and `version` is 2 if it was made with `allow`. Errors:
  * TICKET_INVALID; GRANT_EXPIRED, and then the text is there too. */
 ASPEN_API int32_t aspen_ticket_inspect(const char* ticket, aspen_op_t** op);
+/* Text: the network's root key, for `secret_file`, from the data directory of its founder, which may be
+ * running. The key can make and revoke every ticket, and cannot be revoked. The operation is complete when
+ * this returns. Errors: NOT_FOUND if `dir` is not a founder's, CORRUPT, IO. */
+ASPEN_API int32_t aspen_root_key_export(const char* dir, aspen_op_t** op);
 
 /* ---- key-value store -------------------------------------------------------------------------------- */
 
@@ -3458,10 +3468,11 @@ ASPEN_API const aspen_daemon_group_t* const* aspen_op_daemon_group_list(const as
 typedef struct aspen_daemon_member {
   const char* name;  /* the daemon's name */
   const char* host;  /* a node id; empty unless it has one */
-  const char* phase; /* a daemon's phase, `stopped`, `standby` or `supervisor` */
+  const char* phase; /* a daemon's phase, `stopped`, `standby`, `supervisor`, or `waiting` for a worker */
   uint64_t position; /* in a standby group: events that this copy has processed */
   uint64_t exits;
   const char* last_exit; /* its reason and message */
+  const char* job;       /* of a child that is a job: the id of its latest one */
 } aspen_daemon_member_t;
 ASPEN_API const aspen_daemon_member_t* const* aspen_op_daemon_member_list(const aspen_op_t* op,
                                                                           size_t* count);
@@ -3509,14 +3520,17 @@ typedef struct aspen_supervisor_options {
   size_t where_count;
   const char* const* settings; /* per child: KEY=VALUE words; see the operation */
   size_t settings_count;
+  const aspen_bytes_t* payloads; /* per child: the payload, if it is a job */
+  size_t payloads_count;
 } aspen_supervisor_options_t;
 ASPEN_API void aspen_supervisor_options_init(aspen_supervisor_options_t* options, size_t struct_size);
 
 /* Creates a supervisor, which starts the daemons NAME/CHILD in order and restarts them when they exit. A
  * daemon's setting is shutdown_ns=N. A child with an empty kind and the setting strategy=NAME is a nested
  * supervisor, which also takes restarts_max, period_ns, backoff_ns and backoff_max_ns; its children
- * follow it, named CHILD/OTHER. Result: aspen_op_daemon_group. Errors: NOT_FOUND, ALREADY_EXISTS,
- * REMOTE_ERROR, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ * follow it, named CHILD/OTHER. A child whose first setting is job=json or job=bytes is a job, which also
+ * takes attempts_max and attempt_timeout_ns. Result: aspen_op_daemon_group. Errors: NOT_FOUND,
+ * ALREADY_EXISTS, REMOTE_ERROR, LIMIT_EXCEEDED, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_daemon_supervise(aspen_node_t* node, const char* name, const char* const* children,
                                          size_t children_count, const char* const* kinds, size_t kinds_count,
                                          const aspen_supervisor_options_t* options, aspen_cq_t* queue,
@@ -3533,7 +3547,9 @@ typedef struct aspen_supervisor_add_options {
   size_t where_count;
   const char* const* settings; /* likewise */
   size_t settings_count;
-  uint64_t life; /* if not 0, NOT_FOUND unless the supervisor has this life */
+  uint64_t life;                 /* if not 0, NOT_FOUND unless the supervisor has this life */
+  const aspen_bytes_t* payloads; /* per child, as when a supervisor is created */
+  size_t payloads_count;
 } aspen_supervisor_add_options_t;
 ASPEN_API void aspen_supervisor_add_options_init(aspen_supervisor_add_options_t* options, size_t struct_size);
 
@@ -3664,8 +3680,8 @@ typedef struct aspen_daemon_link_options {
 } aspen_daemon_link_options_t;
 ASPEN_API void aspen_daemon_link_options_init(aspen_daemon_link_options_t* options, size_t struct_size);
 
-/* Links two daemons: when one exits for any reason but `normal`, so does the other. Errors: NOT_FOUND,
- * PERMISSION_DENIED, LIMIT_EXCEEDED. */
+/* Links two daemons: when one exits for any reason but `normal`, so does the other. JOB_ID.job names a
+ * job. Errors: NOT_FOUND, PERMISSION_DENIED, LIMIT_EXCEEDED. */
 ASPEN_API int32_t aspen_daemon_link(aspen_node_t* node, const char* name, const char* other,
                                     const aspen_daemon_link_options_t* options, aspen_cq_t* queue,
                                     uint64_t tag, aspen_op_t** op);
@@ -6374,6 +6390,12 @@ typedef struct aspen_scope_job {
 } aspen_scope_job_t;
 ASPEN_API const aspen_scope_job_t* aspen_op_scope_job(const aspen_op_t* op);
 
+/* A supervisor or a group that was made in a scope. */
+typedef struct aspen_scope_group {
+  uint64_t life; /* as in aspen_daemon_group_t */
+} aspen_scope_group_t;
+ASPEN_API const aspen_scope_group_t* aspen_op_scope_group(const aspen_op_t* op);
+
 /* Owns jobs and daemons. Closing or freeing it ends them, without waiting. */
 typedef struct aspen_scope aspen_scope_t;
 ASPEN_API aspen_scope_t* aspen_op_take_scope(aspen_op_t* op);
@@ -6382,14 +6404,20 @@ ASPEN_API void aspen_scope_free(aspen_scope_t* scope);
 
 typedef struct aspen_scope_open_options {
   uint32_t struct_size;
-  int64_t timeout_ns; /* 0: the default */
-  int64_t lease_ns;   /* how long they outlive a dead owner; 0: 10 s */
+  int64_t timeout_ns;  /* 0: the default */
+  int64_t lease_ns;    /* how long they outlive a dead owner; 0: 10 s; an inner scope has its outer one's */
+  const char* name;    /* for the errors of the jobs that it cancels */
+  int64_t deadline_ns; /* after this time it ends by itself; 0: never */
 } aspen_scope_open_options_t;
 ASPEN_API void aspen_scope_open_options_init(aspen_scope_open_options_t* options, size_t struct_size);
 
 /* Opens a scope. Result: aspen_op_take_scope. Errors: LIMIT_EXCEEDED. */
 ASPEN_API int32_t aspen_scope_open(aspen_node_t* node, const aspen_scope_open_options_t* options,
                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Opens a scope that ends before this one. Result: aspen_op_take_scope. Errors: FENCED, LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_scope_open_inner(aspen_scope_t* scope, const aspen_scope_open_options_t* options,
+                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* Submits a job that is cancelled when the scope ends. It takes no `dedup_id`, and needs cluster version
  * 4. Result: aspen_op_scope_job. Errors: FENCED, LIMIT_EXCEEDED, NOT_FOUND, PERMISSION_DENIED,
@@ -6405,13 +6433,39 @@ ASPEN_API int32_t aspen_scope_spawn(aspen_scope_t* scope, const char* kind, cons
                                     const aspen_spawn_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                     aspen_op_t** op);
 
+/* As aspen_daemon_supervise, but it is stopped when the scope ends. Result: aspen_op_scope_group. Errors:
+ * FENCED, NOT_FOUND, ALREADY_EXISTS, REMOTE_ERROR, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_scope_supervise(aspen_scope_t* scope, const char* name, const char* const* children,
+                                        size_t children_count, const char* const* kinds, size_t kinds_count,
+                                        const aspen_supervisor_options_t* options, aspen_cq_t* queue,
+                                        uint64_t tag, aspen_op_t** op);
+
+/* As aspen_daemon_replica_group, but it is stopped when the scope ends. Result: aspen_op_scope_group.
+ * Errors: FENCED, NOT_FOUND, ALREADY_EXISTS, REMOTE_ERROR, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_scope_replica_group(aspen_scope_t* scope, const char* kind, const char* name,
+                                            uint32_t size, const aspen_daemon_group_options_t* options,
+                                            aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* As aspen_daemon_standby_group, but it is stopped when the scope ends. Result: aspen_op_scope_group.
+ * Errors: FENCED, NOT_FOUND, ALREADY_EXISTS, REMOTE_ERROR, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_scope_standby_group(aspen_scope_t* scope, const char* kind, const char* name,
+                                            uint32_t size, const aspen_daemon_group_options_t* options,
+                                            aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* As aspen_daemon_fork_group, but it is stopped when the scope ends. Result: aspen_op_scope_group.
+ * Errors: FENCED, NOT_FOUND, ALREADY_EXISTS, REMOTE_ERROR, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_scope_fork_group(aspen_scope_t* scope, const char* parent, const char* name,
+                                         uint32_t size, const aspen_daemon_group_options_t* options,
+                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
 typedef struct aspen_scope_finish_options {
   uint32_t struct_size;
   int64_t timeout_ns; /* 0: the default */
 } aspen_scope_finish_options_t;
 ASPEN_API void aspen_scope_finish_options_init(aspen_scope_finish_options_t* options, size_t struct_size);
 
-/* Cancels the scope's jobs and waits for their handlers, and then shuts down and deletes its daemons. */
+/* Ends its inner scopes, cancels its jobs and waits for their handlers, and then stops its daemons and
+ * groups. */
 ASPEN_API int32_t aspen_scope_finish(aspen_scope_t* scope, const aspen_scope_finish_options_t* options,
                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 

@@ -1,5 +1,6 @@
 #include "core/backup/backup_references.h"
 
+#include "core/backup/new_history.h"
 #include "core/module/custodian.h"
 
 namespace aspen::node {
@@ -48,7 +49,9 @@ Result<> BackupReferences::check(const BackupManifest& manifest) const {
 }
 
 void BackupReferences::describe(BackupManifest& manifest) const {
-  manifest.history = history_;
+  manifest.history = manifest.contents.cluster_version == kv::kClusterVersionFirst
+                         ? founded_history(manifest.origin.network, manifest.origin.node, manifest.revision())
+                         : history_;
   for (const auto& [part, references] : parts_) {
     if (const auto* counter = dynamic_cast<const StoreCounter*>(references.get()))
       manifest.stores = counter->stores();

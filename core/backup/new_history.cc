@@ -27,6 +27,11 @@ uint64_t restored_revision(const RevisionRange& range, uint64_t saved, const mod
   return fits ? on_line : std::max(least, range.first);
 }
 
+module::History founded_history(const NodeId& network, const NodeId& first_member, uint64_t revision) {
+  const Hash id = hash("aspen/history/1", {network.view(), first_member.view()});
+  return {.id = to_hex(id).substr(0, 32), .since = revision};
+}
+
 Result<> begin_history(kv::StateMachine& machine, std::string id, uint64_t saved, const module::Gap& gap) {
   ASPEN_TRY(const kv::GetReply row, machine.get({module::history_key()}, kv::Keyspace::system));
   const module::History old = row.record ? module::decode_history(row.record->value) : module::History();

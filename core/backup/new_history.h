@@ -23,6 +23,9 @@ inline constexpr RevisionRange kDefaultStoreRange{0, kNamedRevisionsBegin, kRest
 
 uint64_t restored_revision(const RevisionRange& range, uint64_t saved, const module::Gap& gap);
 
+// A sole member at cluster version 1 cannot store a row, so a founding's id follows from its first member.
+module::History founded_history(const NodeId& network, const NodeId& first_member, uint64_t revision);
+
 // `saved` is the backup's revision. Requires: as StateMachine::amend, and the system keyspace. Blocks.
 Result<> begin_history(kv::StateMachine& machine, std::string id, uint64_t saved, const module::Gap& gap);
 

@@ -37,6 +37,7 @@
 #include "core/lab/workloads/lease_load.h"
 #include "core/lab/workloads/lock_load.h"
 #include "core/lab/workloads/mesh_load.h"
+#include "core/lab/workloads/ownership_load.h"
 #include "core/lab/workloads/payment_load.h"
 #include "core/lab/workloads/queue_load.h"
 #include "core/lab/workloads/quota_load.h"
@@ -432,6 +433,9 @@ const std::vector<Scenario>& table() {
           {"supervision", "supervisors and groups of daemons converge through crashes and drains"}),
       with_hosts<ScopeLoad>(
           {"scopes", "owners finish, drop and lose their scopes; no job or daemon outlives one"}),
+      with_hosts<OwnershipLoad>(
+          {"ownership", "trees of scopes, supervisors and links end in order, and leave nothing"},
+          400 * kMillisecond, 200 * kMillisecond),
       {.info = {"lock", "holders crash, pause and give up; only the current one's writes commit"},
        .clients = 1,
        .duration = 12 * kSecond,

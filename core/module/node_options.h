@@ -1,6 +1,8 @@
 // What a node is opened with. Each module takes its own options from here.
 #pragma once
 
+#include <functional>
+
 #include "core/base/defaults.h"
 #include "core/kv/compaction_policy.h"
 #include "core/module/network_options.h"
@@ -57,7 +59,11 @@ struct NodeOptions {
   bool keep_tickets =
       false;  // the restored cluster has the backup's network id, to which `ticket` or `secret` belongs
   bool upgrade_hold = false;
+  bool during_restore =
+      false;  // of an administrator's client: it also connects to a cluster that is not whole
   Defaults defaults = {};
+  // Reads the file that `ticket` came from again; null if it came from none.
+  std::function<Result<std::string>()> reread_ticket = {};
 
   // Whether the members take the backup's stores, logs and blobs while they run (core/modules/restore).
   bool spreads_backup() const { return !restore_from.empty() && (expect > 0 || mode == Mode::join); }

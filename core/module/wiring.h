@@ -61,6 +61,15 @@ class Host {
   virtual uint64_t incarnation() const = 0;
   // Of a member: that another cluster with this network's id answers, and where. Otherwise empty.
   virtual std::string second_cluster() const { return {}; }
+  // Of a member: that the cluster is being restored, and what that waits for. Otherwise empty.
+  virtual std::string unfinished_restore() const { return {}; }
+  // Moves the node to the ticket that its file holds now, or to a new one from its secret, if `is_wanted`
+  // passes that. The caller then closes the connections, whose peers know the old ticket. Errors say why the
+  // node keeps its ticket.
+  using TicketCheck = std::function<Result<>(const crypto::Membership&)>;
+  virtual Result<> take_new_ticket(const TicketCheck& /*is_wanted*/) {
+    return fail(Code::UNSUPPORTED, "a named store has no ticket");
+  }
   // Requires: a replica.
   virtual Counters store_counters() const = 0;
 

@@ -386,6 +386,7 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
   backups_ = std::make_unique<Backups>(platform_, background_, *backup_lane_, *router_, replica_.get(),
                                        identity_->network, key_->id());
   backups_->modules = modules_.get();
+  backups_->prepare = std::bind_front(&Engine::name_history, this);
   backups_->on_begun = [this](const Caller& caller) {
     modules_->get<module::Audit>().note({caller.node, *caller.ticket}, {"backup", id().to_string()}, [] {});
   };

@@ -142,7 +142,11 @@ class Engine final : public module::Host {
   rt::Task<Result<>> check_backup(rt::Cx& cx);
   rt::Task<Result<>> restore(rt::Cx& cx);
   Result<> check_restored();
+  rt::Task<Result<>> name_history(rt::Cx& cx);
   rt::Task<Result<>> spread_backup(rt::Cx& cx);
+  // engine_tickets.cc
+  Result<> take_new_ticket(const TicketCheck& is_wanted) override;
+  std::optional<crypto::KeyPair> root_key() const;
   // engine_data.cc
   Result<> settle_kind();
   Result<> open_data_member();
@@ -152,6 +156,7 @@ class Engine final : public module::Host {
   std::vector<crypto::TicketPeer> data_members() const;
   // engine_forming.cc
   std::string second_cluster() const override;
+  std::string unfinished_restore() const override;
   Roster own_roster() const;
   void make_forming();
   rt::Task<Result<>> form(rt::Cx& cx);

@@ -137,9 +137,11 @@ TEST(StepVersion, TheGrammarIsThatOfTheClusterVersion) {
    [8] tags<=255 attempts_max>=1 backoff<=315360000000000000 timeout<=315360000000000000
    retention<=315360000000000000 )
 19: id reason<=255
+65: id cause<=512
 . atomic + author( [4] tickets<=52 )
 11: node [256] tags<=255 workflow
 60:
+66: path<=136 cause<=512
 32: pin<=255 ttl remove [32] readable pinner( share [32] prefixes )
 1: digest<=64 size<=68719476736 chunk_bytes>=1<=1048576 replicas<=7 [16]
    holders [1024] pins( name<=255 expires ) released location<=4096)");
@@ -176,6 +178,7 @@ TEST(StepVersion, ACommandNeedsTheVersionOfItsSteps) {
   const kv::Op advance = to_op(board::make_step("a", board::Batch{{board::Advance()}}));
   EXPECT_EQ(version_with_steps(module::schema(), command_of({advance})).value(), 5U);
   board::Submit addressed;
+  addressed.headers.emplace();
   addressed.address.emplace();
   const board::Advance closing{.changes = {{.effect = board::CloseSignals()}}};
   for (const board::Batch& ending : {board::Batch{{addressed}}, board::Batch{{closing}}}) {

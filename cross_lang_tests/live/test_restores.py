@@ -360,7 +360,7 @@ def test_retention_does_not_count_the_time_since_the_backup(clusters, tmp_path):
         job = node.jobs.submit("order", retention=kept)
         job.cancel()
         old.json("backup", backup)
-        until(lambda: not node.jobs.list("order") and node.event_log("payments").info().first == 1)
+        until(lambda: not list(node.jobs.list("order")) and node.event_log("payments").info().first == 1)
     new.add("--restore-from", str(backup))
     with aspen.connect(new.ticket) as node:
         assert node.jobs.get(job.id).info().state == "cancelled"

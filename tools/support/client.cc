@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <ctime>
+#include <filesystem>
 
 #include "tools/support/bytes_text.h"
 #include "tools/support/json_input.h"
@@ -57,22 +58,37 @@ Result<std::string> read_ticket(const std::string& given) {
   return text.substr(first, text.find_last_not_of(" \t\r\n") - first + 1);
 }
 
-Result<std::string> ticket_of(const Common& common) {
-  if (!common.ticket.empty()) return read_ticket(common.ticket);
-  if (const char* environment = std::getenv("ASPEN_TICKET"); environment && *environment) {
-    return read_ticket(environment);
-  }
+Result<std::string> renewable_ticket(const std::string& given) {
+  TOOLS_TRY(const std::string text, read_ticket(given));
+  std::error_code error;
+  return given.starts_with('@') && std::filesystem::is_regular_file(given.substr(1), error) ? given : text;
+}
+
+namespace {
+
+Result<std::string> ticket_argument(const Common& common) {
+  if (!common.ticket.empty()) return common.ticket;
+  if (const char* environment = std::getenv("ASPEN_TICKET"); environment && *environment) return environment;
   return fail_hint(
       kUsage, "no ticket: a command needs one to find the network",
       "--ticket TICKET, --ticket @FILE or $ASPEN_TICKET; `aspen up` starts a network and prints one");
 }
 
+}  // namespace
+
+Result<std::string> ticket_of(const Common& common) {
+  TOOLS_TRY(const std::string given, ticket_argument(common));
+  return read_ticket(given);
+}
+
 Result<Node> open_client(const Common& common, const Deadline& deadline, Kind kind) {
-  TOOLS_TRY(const std::string ticket, ticket_of(common));
+  TOOLS_TRY(const std::string given, ticket_argument(common));
+  TOOLS_TRY(const std::string ticket, renewable_ticket(given));
   aspen_node_options_t options;
   aspen_node_options_init(&options, sizeof options);
   options.mode = ASPEN_MODE_CLIENT;
   options.ticket = ticket.c_str();
+  options.secret_file = common.root_key_file.c_str();
   std::vector<const char*> tags(common.tags.size());
   std::ranges::transform(common.tags, tags.begin(), &std::string::c_str);
   options.tags = tags.data();
@@ -81,6 +97,7 @@ Result<Node> open_client(const Common& common, const Deadline& deadline, Kind ki
   std::ranges::transform(common.dht_bootstrap, dht_bootstrap.begin(), &std::string::c_str);
   options.dht_bootstrap = dht_bootstrap.data();
   options.dht_bootstrap_count = dht_bootstrap.size();
+  options.during_restore = common.administers;
   options.mdns = common.mdns;
   options.port_mapping = common.port_mapping;
   options.peers_file = common.peers_file.c_str();

@@ -68,6 +68,8 @@ struct Common {
   std::string nat = {};
   std::string store = {};  // empty: the default one
   bool timeout_given = false;
+  std::string root_key_file = {};  // with it, the ticket gives only the members' addresses
+  bool administers = false;        // the command also works while the cluster is being restored
 };
 
 // The time a command may take altogether.
@@ -86,6 +88,8 @@ int64_t monotonic_ns();
 
 // A ticket as given on the command line: its text, or @FILE.
 Result<std::string> read_ticket(const std::string& given);
+// The same for a node's options: a regular file stays @FILE, from which the node takes renewed tickets.
+Result<std::string> renewable_ticket(const std::string& given);
 // The ticket of --ticket or $ASPEN_TICKET.
 Result<std::string> ticket_of(const Common& common);
 

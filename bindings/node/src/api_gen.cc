@@ -2770,6 +2770,7 @@ void flatten_daemon_member(FlatArray& to, const aspen_daemon_member_t& from) {
   to.add(from.position);
   to.add(from.exits);
   to.add(from.last_exit);
+  to.add(from.job);
 }
 
 void flatten_daemon_exit(FlatArray& to, const aspen_daemon_exit_t& from) {
@@ -2805,6 +2806,7 @@ Napi::Value daemon_supervise(Info info) {
   const auto c_is_volatile = in.flag("isVolatile");
   const auto c_where = in.text_list("where");
   const auto c_settings = in.text_list("settings");
+  const auto c_payloads = in.bytes_list("payloads");
   if (!in.valid()) return in.throw_error();
   aspen_supervisor_options_t options;
   aspen_supervisor_options_init(&options, sizeof options);
@@ -2824,6 +2826,8 @@ Napi::Value daemon_supervise(Info info) {
   options.where_count = c_where.size();
   options.settings = c_settings.data();
   options.settings_count = c_settings.size();
+  options.payloads = c_payloads.data();
+  options.payloads_count = c_payloads.size();
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_supervise(node, c_name, c_children.data(), c_children.size(), c_kinds.data(),
                                   c_kinds.size(), &options, queue, tag, op);
@@ -2845,6 +2849,7 @@ Napi::Value daemon_supervisor_add(Info info) {
   const auto c_where = in.text_list("where");
   const auto c_settings = in.text_list("settings");
   const auto c_life = in.bigint("life");
+  const auto c_payloads = in.bytes_list("payloads");
   if (!in.valid()) return in.throw_error();
   aspen_supervisor_add_options_t options;
   aspen_supervisor_add_options_init(&options, sizeof options);
@@ -2858,6 +2863,8 @@ Napi::Value daemon_supervisor_add(Info info) {
   options.settings = c_settings.data();
   options.settings_count = c_settings.size();
   options.life = c_life;
+  options.payloads = c_payloads.data();
+  options.payloads_count = c_payloads.size();
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_supervisor_add(node, c_name, c_children.data(), c_children.size(), c_kinds.data(),
                                        c_kinds.size(), &options, queue, tag, op);
@@ -7482,22 +7489,52 @@ void flatten_scope_job(FlatArray& to, const aspen_scope_job_t& from) {
   to.add(from.id);
 }
 
+void flatten_scope_group(FlatArray& to, const aspen_scope_group_t& from) {
+  to.add(from.life);
+}
+
 Napi::Value scope_open(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_lease_ns = in.number<int64_t>("leaseNs");
+  const auto c_name = in.text("name");
+  const auto c_deadline_ns = in.number<int64_t>("deadlineNs");
   if (!in.valid()) return in.throw_error();
   aspen_scope_open_options_t options;
   aspen_scope_open_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.lease_ns = c_lease_ns;
+  options.name = c_name;
+  options.deadline_ns = c_deadline_ns;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_scope_open(node, &options, queue, tag, op);
   };
   return Instance::of(info.Env())
       .promise_on(*handle, c_tag, convert_handle<aspen_op_take_scope, aspen_scope_free>, start);
+}
+
+Napi::Value scope_open_inner(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_scope_t>("scope");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_lease_ns = in.number<int64_t>("leaseNs");
+  const auto c_name = in.text("name");
+  const auto c_deadline_ns = in.number<int64_t>("deadlineNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_scope_open_options_t options;
+  aspen_scope_open_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.lease_ns = c_lease_ns;
+  options.name = c_name;
+  options.deadline_ns = c_deadline_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_scope_open_inner(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_handle<aspen_op_take_scope, aspen_scope_free>, start);
 }
 
 Napi::Value scope_submit(Info info) {
@@ -7597,6 +7634,139 @@ Napi::Value scope_spawn(Info info) {
     return aspen_scope_spawn(handle, c_kind, c_name, &options, queue, tag, op);
   };
   return Instance::of(info.Env()).promise(c_tag, convert_nothing, start);
+}
+
+Napi::Value scope_supervise(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_scope_t>("scope");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_children = in.text_list("children");
+  const auto c_kinds = in.text_list("kinds");
+  const auto c_strategy = in.text("strategy");
+  const auto c_restarts_max = in.number<uint32_t>("restartsMax");
+  const auto c_period_ns = in.number<int64_t>("periodNs");
+  const auto c_backoff_ns = in.number<int64_t>("backoffNs");
+  const auto c_backoff_max_ns = in.number<int64_t>("backoffMaxNs");
+  const auto c_restarts = in.text_list("restarts");
+  const auto c_tags = in.text_list("tags");
+  const auto c_spread = in.text("spread");
+  const auto c_is_volatile = in.flag("isVolatile");
+  const auto c_where = in.text_list("where");
+  const auto c_settings = in.text_list("settings");
+  const auto c_payloads = in.bytes_list("payloads");
+  if (!in.valid()) return in.throw_error();
+  aspen_supervisor_options_t options;
+  aspen_supervisor_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.strategy = c_strategy;
+  options.restarts_max = c_restarts_max;
+  options.period_ns = c_period_ns;
+  options.backoff_ns = c_backoff_ns;
+  options.backoff_max_ns = c_backoff_max_ns;
+  options.restarts = c_restarts.data();
+  options.restarts_count = c_restarts.size();
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.spread = c_spread;
+  options.is_volatile = c_is_volatile;
+  options.where = c_where.data();
+  options.where_count = c_where.size();
+  options.settings = c_settings.data();
+  options.settings_count = c_settings.size();
+  options.payloads = c_payloads.data();
+  options.payloads_count = c_payloads.size();
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_scope_supervise(handle, c_name, c_children.data(), c_children.size(), c_kinds.data(),
+                                 c_kinds.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_scope_group, flatten_scope_group>, start);
+}
+
+Napi::Value scope_replica_group(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_scope_t>("scope");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.text("kind");
+  const auto c_name = in.text("name");
+  const auto c_size = in.number<uint32_t>("size");
+  const auto c_tags = in.text_list("tags");
+  const auto c_spread = in.text("spread");
+  const auto c_is_volatile = in.flag("isVolatile");
+  const auto c_where = in.text("where");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_group_options_t options;
+  aspen_daemon_group_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.spread = c_spread;
+  options.is_volatile = c_is_volatile;
+  options.where = c_where;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_scope_replica_group(handle, c_kind, c_name, c_size, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_scope_group, flatten_scope_group>, start);
+}
+
+Napi::Value scope_standby_group(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_scope_t>("scope");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.text("kind");
+  const auto c_name = in.text("name");
+  const auto c_size = in.number<uint32_t>("size");
+  const auto c_tags = in.text_list("tags");
+  const auto c_spread = in.text("spread");
+  const auto c_is_volatile = in.flag("isVolatile");
+  const auto c_where = in.text("where");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_group_options_t options;
+  aspen_daemon_group_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.spread = c_spread;
+  options.is_volatile = c_is_volatile;
+  options.where = c_where;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_scope_standby_group(handle, c_kind, c_name, c_size, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_scope_group, flatten_scope_group>, start);
+}
+
+Napi::Value scope_fork_group(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_scope_t>("scope");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_parent = in.text("parent");
+  const auto c_name = in.text("name");
+  const auto c_size = in.number<uint32_t>("size");
+  const auto c_tags = in.text_list("tags");
+  const auto c_spread = in.text("spread");
+  const auto c_is_volatile = in.flag("isVolatile");
+  const auto c_where = in.text("where");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_group_options_t options;
+  aspen_daemon_group_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.spread = c_spread;
+  options.is_volatile = c_is_volatile;
+  options.where = c_where;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_scope_fork_group(handle, c_parent, c_name, c_size, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_scope_group, flatten_scope_group>, start);
 }
 
 Napi::Value scope_finish(Info info) {
@@ -8316,8 +8486,13 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "rpcStreamClose", close_handle<aspen_rpc_stream_t, aspen_rpc_stream_close>);
   add_function(exports, "serviceClose", close_handle<aspen_service_t, aspen_service_close>);
   add_function(exports, "scopeOpen", scope_open);
+  add_function(exports, "scopeOpenInner", scope_open_inner);
   add_function(exports, "scopeSubmit", scope_submit);
   add_function(exports, "scopeSpawn", scope_spawn);
+  add_function(exports, "scopeSupervise", scope_supervise);
+  add_function(exports, "scopeReplicaGroup", scope_replica_group);
+  add_function(exports, "scopeStandbyGroup", scope_standby_group);
+  add_function(exports, "scopeForkGroup", scope_fork_group);
   add_function(exports, "scopeFinish", scope_finish);
   add_function(exports, "scopeClose", close_handle<aspen_scope_t, aspen_scope_close>);
   add_function(exports, "storeCreate", store_create);

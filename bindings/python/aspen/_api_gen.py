@@ -75,6 +75,7 @@ class DaemonMemberRow:
         "position",
         "exits",
         "last_exit",
+        "job",
     )
 
     def __init__(
@@ -85,6 +86,7 @@ class DaemonMemberRow:
         position: int,
         exits: int,
         last_exit: str,
+        job: str,
     ) -> None:
         self.name = name
         self.host = host
@@ -92,6 +94,7 @@ class DaemonMemberRow:
         self.position = position
         self.exits = exits
         self.last_exit = last_exit
+        self.job = job
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,12 +106,14 @@ class DaemonMember:
     host: str
     """A node id, if it has a host."""
     phase: str
-    """A daemon's phase, `stopped`, `standby` or `supervisor`."""
+    """A daemon's phase, `stopped`, `standby`, `supervisor`, or `waiting` for a worker."""
     position: int
     """In a standby group: events that this copy has processed."""
     exits: int
     last_exit: str
     """Its reason and message."""
+    job: str
+    """Of a child that is a job: the id of its latest one."""
 
 
 def to_daemon_member(row: DaemonMemberRow) -> DaemonMember:
@@ -119,6 +124,7 @@ def to_daemon_member(row: DaemonMemberRow) -> DaemonMember:
         row.position,
         row.exits,
         row.last_exit,
+        row.job,
     )
     return record
 
@@ -994,6 +1000,7 @@ def daemon_supervise(
     volatile: bool = False,
     where: list[str],
     settings: list[str],
+    payloads: list[bytes],
     timeout: Duration | None = None,
 ) -> Call[DaemonGroupRow]:
     submit = partial(
@@ -1013,6 +1020,7 @@ def daemon_supervise(
         volatile,
         where,
         settings,
+        payloads,
         to_nanoseconds(timeout, "timeout"),
     )
     return Call(submit, read_daemon_group)
@@ -1029,6 +1037,7 @@ def daemon_supervisor_add(
     where: list[str],
     settings: list[str],
     life: int = 0,
+    payloads: list[bytes],
     timeout: Duration | None = None,
 ) -> Call[DaemonGroupRow]:
     submit = partial(
@@ -1042,6 +1051,7 @@ def daemon_supervisor_add(
         where,
         settings,
         life,
+        payloads,
         to_nanoseconds(timeout, "timeout"),
     )
     return Call(submit, read_daemon_group)

@@ -2160,7 +2160,8 @@ py::tuple daemon_group_tuple(const aspen_daemon_group_t& from) {
 
 py::tuple daemon_member_tuple(const aspen_daemon_member_t& from) {
   return py::make_tuple(to_python(from.name), to_python(from.host), to_python(from.phase),
-                        to_python(from.position), to_python(from.exits), to_python(from.last_exit));
+                        to_python(from.position), to_python(from.exits), to_python(from.last_exit),
+                        to_python(from.job));
 }
 
 py::tuple daemon_exit_tuple(const aspen_daemon_exit_t& from) {
@@ -2178,7 +2179,8 @@ Op daemon_supervise(Node& node, const py::str& name, const std::vector<py::str>&
                     int64_t period_ns, int64_t backoff_ns, int64_t backoff_max_ns,
                     const std::vector<py::str>& restarts, const std::vector<py::str>& tags,
                     const py::str& spread, bool is_volatile, const std::vector<py::str>& where,
-                    const std::vector<py::str>& settings, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                    const std::vector<py::str>& settings, const std::vector<py::bytes>& payloads,
+                    int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_children = c_text_list("children", children);
   const auto c_kinds = c_text_list("kinds", kinds);
@@ -2193,6 +2195,7 @@ Op daemon_supervise(Node& node, const py::str& name, const std::vector<py::str>&
   const auto c_is_volatile = static_cast<uint8_t>(is_volatile);
   const auto c_where = c_text_list("where", where);
   const auto c_settings = c_text_list("settings", settings);
+  const auto c_payloads = c_bytes_list(payloads);
   const auto c_timeout_ns = timeout_ns;
   aspen_supervisor_options_t options;
   aspen_supervisor_options_init(&options, sizeof options);
@@ -2212,6 +2215,8 @@ Op daemon_supervise(Node& node, const py::str& name, const std::vector<py::str>&
   options.where_count = c_where.size();
   options.settings = c_settings.data();
   options.settings_count = c_settings.size();
+  options.payloads = c_payloads.data();
+  options.payloads_count = c_payloads.size();
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_supervise(node.handle(), c_name, c_children.data(), c_children.size(), c_kinds.data(),
@@ -2222,8 +2227,9 @@ Op daemon_supervise(Node& node, const py::str& name, const std::vector<py::str>&
 Op daemon_supervisor_add(Node& node, const py::str& name, const std::vector<py::str>& children,
                          const std::vector<py::str>& kinds, const std::vector<py::str>& restarts,
                          const std::vector<py::str>& tags, const std::vector<py::str>& where,
-                         const std::vector<py::str>& settings, uint64_t life, int64_t timeout_ns,
-                         Queue* queue, uint64_t tag) {
+                         const std::vector<py::str>& settings, uint64_t life,
+                         const std::vector<py::bytes>& payloads, int64_t timeout_ns, Queue* queue,
+                         uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_children = c_text_list("children", children);
   const auto c_kinds = c_text_list("kinds", kinds);
@@ -2232,6 +2238,7 @@ Op daemon_supervisor_add(Node& node, const py::str& name, const std::vector<py::
   const auto c_where = c_text_list("where", where);
   const auto c_settings = c_text_list("settings", settings);
   const auto c_life = life;
+  const auto c_payloads = c_bytes_list(payloads);
   const auto c_timeout_ns = timeout_ns;
   aspen_supervisor_add_options_t options;
   aspen_supervisor_add_options_init(&options, sizeof options);
@@ -2245,6 +2252,8 @@ Op daemon_supervisor_add(Node& node, const py::str& name, const std::vector<py::
   options.settings = c_settings.data();
   options.settings_count = c_settings.size();
   options.life = c_life;
+  options.payloads = c_payloads.data();
+  options.payloads_count = c_payloads.size();
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_supervisor_add(node.handle(), c_name, c_children.data(), c_children.size(), c_kinds.data(),
@@ -5871,16 +5880,42 @@ py::tuple scope_job_tuple(const aspen_scope_job_t& from) {
   return py::make_tuple(to_python(from.id));
 }
 
-Op scope_open(Node& node, int64_t lease_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+py::tuple scope_group_tuple(const aspen_scope_group_t& from) {
+  return py::make_tuple(to_python(from.life));
+}
+
+Op scope_open(Node& node, int64_t lease_ns, const py::str& name, int64_t deadline_ns, int64_t timeout_ns,
+              Queue* queue, uint64_t tag) {
   const auto c_lease_ns = lease_ns;
+  const auto c_name = c_text("name", name);
+  const auto c_deadline_ns = deadline_ns;
   const auto c_timeout_ns = timeout_ns;
   aspen_scope_open_options_t options;
   aspen_scope_open_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.lease_ns = c_lease_ns;
+  options.name = c_name;
+  options.deadline_ns = c_deadline_ns;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_scope_open(node.handle(), &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_scope_open");
+}
+
+Op scope_open_inner(Scope& scope, int64_t lease_ns, const py::str& name, int64_t deadline_ns,
+                    int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_lease_ns = lease_ns;
+  const auto c_name = c_text("name", name);
+  const auto c_deadline_ns = deadline_ns;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_scope_open_options_t options;
+  aspen_scope_open_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.lease_ns = c_lease_ns;
+  options.name = c_name;
+  options.deadline_ns = c_deadline_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_scope_open_inner(scope.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_scope_open_inner");
 }
 
 Op scope_submit(Scope& scope, const py::str& kind, const py::bytes& payload, bool json, int64_t priority,
@@ -5979,6 +6014,131 @@ Op scope_spawn(Scope& scope, const py::str& kind, const py::str& name, const py:
   const int32_t status =
       aspen_scope_spawn(scope.get(), c_kind, c_name, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_scope_spawn");
+}
+
+Op scope_supervise(Scope& scope, const py::str& name, const std::vector<py::str>& children,
+                   const std::vector<py::str>& kinds, const py::str& strategy, uint32_t restarts_max,
+                   int64_t period_ns, int64_t backoff_ns, int64_t backoff_max_ns,
+                   const std::vector<py::str>& restarts, const std::vector<py::str>& tags,
+                   const py::str& spread, bool is_volatile, const std::vector<py::str>& where,
+                   const std::vector<py::str>& settings, const std::vector<py::bytes>& payloads,
+                   int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_children = c_text_list("children", children);
+  const auto c_kinds = c_text_list("kinds", kinds);
+  const auto c_strategy = c_text("strategy", strategy);
+  const auto c_restarts_max = restarts_max;
+  const auto c_period_ns = period_ns;
+  const auto c_backoff_ns = backoff_ns;
+  const auto c_backoff_max_ns = backoff_max_ns;
+  const auto c_restarts = c_text_list("restarts", restarts);
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_spread = c_text("spread", spread);
+  const auto c_is_volatile = static_cast<uint8_t>(is_volatile);
+  const auto c_where = c_text_list("where", where);
+  const auto c_settings = c_text_list("settings", settings);
+  const auto c_payloads = c_bytes_list(payloads);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_supervisor_options_t options;
+  aspen_supervisor_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.strategy = c_strategy;
+  options.restarts_max = c_restarts_max;
+  options.period_ns = c_period_ns;
+  options.backoff_ns = c_backoff_ns;
+  options.backoff_max_ns = c_backoff_max_ns;
+  options.restarts = c_restarts.data();
+  options.restarts_count = c_restarts.size();
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.spread = c_spread;
+  options.is_volatile = c_is_volatile;
+  options.where = c_where.data();
+  options.where_count = c_where.size();
+  options.settings = c_settings.data();
+  options.settings_count = c_settings.size();
+  options.payloads = c_payloads.data();
+  options.payloads_count = c_payloads.size();
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_scope_supervise(scope.get(), c_name, c_children.data(), c_children.size(), c_kinds.data(),
+                            c_kinds.size(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_scope_supervise");
+}
+
+Op scope_replica_group(Scope& scope, const py::str& kind, const py::str& name, uint32_t size,
+                       const std::vector<py::str>& tags, const py::str& spread, bool is_volatile,
+                       const py::str& where, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_kind = c_text("kind", kind);
+  const auto c_name = c_text("name", name);
+  const auto c_size = size;
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_spread = c_text("spread", spread);
+  const auto c_is_volatile = static_cast<uint8_t>(is_volatile);
+  const auto c_where = c_text("where", where);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_group_options_t options;
+  aspen_daemon_group_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.spread = c_spread;
+  options.is_volatile = c_is_volatile;
+  options.where = c_where;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_scope_replica_group(scope.get(), c_kind, c_name, c_size, &options,
+                                                   queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_scope_replica_group");
+}
+
+Op scope_standby_group(Scope& scope, const py::str& kind, const py::str& name, uint32_t size,
+                       const std::vector<py::str>& tags, const py::str& spread, bool is_volatile,
+                       const py::str& where, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_kind = c_text("kind", kind);
+  const auto c_name = c_text("name", name);
+  const auto c_size = size;
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_spread = c_text("spread", spread);
+  const auto c_is_volatile = static_cast<uint8_t>(is_volatile);
+  const auto c_where = c_text("where", where);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_group_options_t options;
+  aspen_daemon_group_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.spread = c_spread;
+  options.is_volatile = c_is_volatile;
+  options.where = c_where;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_scope_standby_group(scope.get(), c_kind, c_name, c_size, &options,
+                                                   queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_scope_standby_group");
+}
+
+Op scope_fork_group(Scope& scope, const py::str& parent, const py::str& name, uint32_t size,
+                    const std::vector<py::str>& tags, const py::str& spread, bool is_volatile,
+                    const py::str& where, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_parent = c_text("parent", parent);
+  const auto c_name = c_text("name", name);
+  const auto c_size = size;
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_spread = c_text("spread", spread);
+  const auto c_is_volatile = static_cast<uint8_t>(is_volatile);
+  const auto c_where = c_text("where", where);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_group_options_t options;
+  aspen_daemon_group_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.spread = c_spread;
+  options.is_volatile = c_is_volatile;
+  options.where = c_where;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_scope_fork_group(scope.get(), c_parent, c_name, c_size, &options,
+                                                queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_scope_fork_group");
 }
 
 Op scope_finish(Scope& scope, int64_t timeout_ns, Queue* queue, uint64_t tag) {
@@ -6926,9 +7086,15 @@ void bind_api(py::module_& module) {
   module.def("rpc_drain", &unpacked<rpc_drain>);
   bind_handle<Scope, aspen_op_take_scope, aspen_scope_close>(module, "Scope", "take_scope");
   module.def("read_scope_job", &read_record<aspen_op_scope_job, scope_job_tuple>);
+  module.def("read_scope_group", &read_record<aspen_op_scope_group, scope_group_tuple>);
   module.def("scope_open", &unpacked<scope_open>);
+  module.def("scope_open_inner", &unpacked<scope_open_inner>);
   module.def("scope_submit", &unpacked<scope_submit>);
   module.def("scope_spawn", &unpacked<scope_spawn>);
+  module.def("scope_supervise", &unpacked<scope_supervise>);
+  module.def("scope_replica_group", &unpacked<scope_replica_group>);
+  module.def("scope_standby_group", &unpacked<scope_standby_group>);
+  module.def("scope_fork_group", &unpacked<scope_fork_group>);
   module.def("scope_finish", &unpacked<scope_finish>);
   module.def("read_store_info_list", &read_records<aspen_op_store_info_list, store_info_tuple>);
   module.def("store_create", &unpacked<store_create>);

@@ -2044,16 +2044,17 @@ struct detail::From<DaemonGroup> {
 struct DaemonMember {
   std::string name{};   // the daemon's name
   std::string host{};   // empty unless it has one
-  std::string phase{};  // a daemon's phase, `stopped`, `standby` or `supervisor`
+  std::string phase{};  // a daemon's phase, `stopped`, `standby`, `supervisor`, or `waiting` for a worker
   uint64_t position{};  // in a standby group: events that this copy has processed
   uint64_t exits{};
   std::string last_exit{};  // its reason and message
+  std::string job{};        // of a child that is a job: the id of its latest one
 };
 
 template <>
 struct detail::From<DaemonMember> {
   static DaemonMember convert(const aspen_daemon_member_t& c) {
-    return {c.name, c.host, c.phase, c.position, c.exits, c.last_exit};
+    return {c.name, c.host, c.phase, c.position, c.exits, c.last_exit, c.job};
   }
   static constexpr auto list = aspen_op_daemon_member_list;
 };
@@ -2119,6 +2120,7 @@ struct SupervisorOptions {
   bool is_volatile{};       // the children's events are not logged
   Strings where{};          // per child: a predicate that its host must match
   Strings settings{};       // per child: KEY=VALUE words; see the operation
+  Strings payloads{};       // per child: the payload, if it is a job
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<SupervisorOptions> = true;
@@ -2143,6 +2145,8 @@ inline aspen_supervisor_options_t supervisor_options(Arguments& in, const Superv
   c.where_count = options.where.size();
   c.settings = in.text_list(options.settings);
   c.settings_count = options.settings.size();
+  c.payloads = in.bytes_list(options.payloads);
+  c.payloads_count = options.payloads.size();
   return c;
 }
 }  // namespace detail
@@ -2154,6 +2158,7 @@ struct SupervisorAddOptions {
   Strings where{};     // likewise
   Strings settings{};  // likewise
   uint64_t life{};     // if not 0, NOT_FOUND unless the supervisor has this life
+  Strings payloads{};  // per child, as when a supervisor is created
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<SupervisorAddOptions> = true;
@@ -2173,6 +2178,8 @@ inline aspen_supervisor_add_options_t supervisor_add_options(Arguments& in,
   c.settings = in.text_list(options.settings);
   c.settings_count = options.settings.size();
   c.life = options.life;
+  c.payloads = in.bytes_list(options.payloads);
+  c.payloads_count = options.payloads.size();
   return c;
 }
 }  // namespace detail
@@ -4612,19 +4619,34 @@ struct detail::From<ScopeJob> {
   static ScopeJob read(aspen_op_t* op) { return convert(*aspen_op_scope_job(op)); }
 };
 
+// A supervisor or a group that was made in a scope.
+struct ScopeGroup {
+  uint64_t life{};  // as in aspen_daemon_group_t
+};
+
+template <>
+struct detail::From<ScopeGroup> {
+  static ScopeGroup convert(const aspen_scope_group_t& c) { return {c.life}; }
+  static ScopeGroup read(aspen_op_t* op) { return convert(*aspen_op_scope_group(op)); }
+};
+
 struct ScopeOpenOptions {
-  Duration timeout{};  // 0: the default
-  Duration lease{};    // how long they outlive a dead owner; 0: 10 s
+  Duration timeout{};   // 0: the default
+  Duration lease{};     // how long they outlive a dead owner; 0: 10 s; an inner scope has its outer one's
+  std::string name{};   // for the errors of the jobs that it cancels
+  Duration deadline{};  // after this time it ends by itself; 0: never
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<ScopeOpenOptions> = true;
 
 namespace detail {
-inline aspen_scope_open_options_t scope_open_options(Arguments&, const ScopeOpenOptions& options) {
+inline aspen_scope_open_options_t scope_open_options(Arguments& in, const ScopeOpenOptions& options) {
   aspen_scope_open_options_t c;
   aspen_scope_open_options_init(&c, sizeof c);
   c.timeout_ns = options.timeout.count();
   c.lease_ns = options.lease.count();
+  c.name = in.optional_text(options.name);
+  c.deadline_ns = options.deadline.count();
   return c;
 }
 }  // namespace detail
@@ -6267,6 +6289,14 @@ class Scope : public detail::Handle<aspen_scope_t, aspen_scope_free> {
   // Idempotent, and safe from any thread. The destructor closes too.
   void close() const { aspen_scope_close(handle()); }
 
+  // Opens a scope that ends before this one. Errors: FENCED, LIMIT_EXCEEDED.
+  Op<Scope> open_inner(const ScopeOpenOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::scope_open_options(in, options);
+      return aspen_scope_open_inner(handle(), &c, nullptr, 0, op);
+    });
+  }
+
   // Submits a job that is cancelled when the scope ends. It takes no `dedup_id`, and needs cluster version
   // 4. Errors: FENCED, LIMIT_EXCEEDED, NOT_FOUND, PERMISSION_DENIED, UNSUPPORTED.
   Op<ScopeJob> submit(std::string_view kind, std::string_view payload, bool json = {},
@@ -6287,7 +6317,49 @@ class Scope : public detail::Handle<aspen_scope_t, aspen_scope_free> {
     });
   }
 
-  // Cancels the scope's jobs and waits for their handlers, and then shuts down and deletes its daemons.
+  // As aspen_daemon_supervise, but it is stopped when the scope ends. Errors: FENCED, NOT_FOUND,
+  // ALREADY_EXISTS, REMOTE_ERROR, LIMIT_EXCEEDED, PERMISSION_DENIED.
+  Op<ScopeGroup> supervise(std::string_view name, const Strings& children, const Strings& kinds,
+                           const SupervisorOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::supervisor_options(in, options);
+      return aspen_scope_supervise(handle(), in.text(name), in.text_list(children), children.size(),
+                                   in.text_list(kinds), kinds.size(), &c, nullptr, 0, op);
+    });
+  }
+
+  // As aspen_daemon_replica_group, but it is stopped when the scope ends. Errors: FENCED, NOT_FOUND,
+  // ALREADY_EXISTS, REMOTE_ERROR, LIMIT_EXCEEDED, PERMISSION_DENIED.
+  Op<ScopeGroup> replica_group(std::string_view kind, std::string_view name, uint32_t size,
+                               const DaemonGroupOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::daemon_group_options(in, options);
+      return aspen_scope_replica_group(handle(), in.text(kind), in.text(name), size, &c, nullptr, 0, op);
+    });
+  }
+
+  // As aspen_daemon_standby_group, but it is stopped when the scope ends. Errors: FENCED, NOT_FOUND,
+  // ALREADY_EXISTS, REMOTE_ERROR, LIMIT_EXCEEDED, PERMISSION_DENIED.
+  Op<ScopeGroup> standby_group(std::string_view kind, std::string_view name, uint32_t size,
+                               const DaemonGroupOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::daemon_group_options(in, options);
+      return aspen_scope_standby_group(handle(), in.text(kind), in.text(name), size, &c, nullptr, 0, op);
+    });
+  }
+
+  // As aspen_daemon_fork_group, but it is stopped when the scope ends. Errors: FENCED, NOT_FOUND,
+  // ALREADY_EXISTS, REMOTE_ERROR, LIMIT_EXCEEDED, PERMISSION_DENIED.
+  Op<ScopeGroup> fork_group(std::string_view parent, std::string_view name, uint32_t size,
+                            const DaemonGroupOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::daemon_group_options(in, options);
+      return aspen_scope_fork_group(handle(), in.text(parent), in.text(name), size, &c, nullptr, 0, op);
+    });
+  }
+
+  // Ends its inner scopes, cancels its jobs and waits for their handlers, and then stops its daemons and
+  // groups.
   Op<> finish(const Options& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::scope_finish_options(in, options);
@@ -7160,8 +7232,9 @@ class ModuleOperations {
   // Creates a supervisor, which starts the daemons NAME/CHILD in order and restarts them when they exit. A
   // daemon's setting is shutdown_ns=N. A child with an empty kind and the setting strategy=NAME is a nested
   // supervisor, which also takes restarts_max, period_ns, backoff_ns and backoff_max_ns; its children
-  // follow it, named CHILD/OTHER. Errors: NOT_FOUND, ALREADY_EXISTS, REMOTE_ERROR, LIMIT_EXCEEDED,
-  // PERMISSION_DENIED.
+  // follow it, named CHILD/OTHER. A child whose first setting is job=json or job=bytes is a job, which also
+  // takes attempts_max and attempt_timeout_ns. Errors: NOT_FOUND, ALREADY_EXISTS, REMOTE_ERROR,
+  // LIMIT_EXCEEDED, PERMISSION_DENIED.
   Op<DaemonGroup> daemon_supervise(std::string_view name, const Strings& children, const Strings& kinds,
                                    const SupervisorOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
@@ -7300,8 +7373,8 @@ class ModuleOperations {
     });
   }
 
-  // Links two daemons: when one exits for any reason but `normal`, so does the other. Errors: NOT_FOUND,
-  // PERMISSION_DENIED, LIMIT_EXCEEDED.
+  // Links two daemons: when one exits for any reason but `normal`, so does the other. JOB_ID.job names a
+  // job. Errors: NOT_FOUND, PERMISSION_DENIED, LIMIT_EXCEEDED.
   Op<> daemon_link(std::string_view name, std::string_view other,
                    const DaemonLinkOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {

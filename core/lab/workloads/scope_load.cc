@@ -49,7 +49,7 @@ void ScopeLoad::visit(Random& random) {
   lab::visit(world_, cluster_, random, "scope owner", [this](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
     if (at.dead() || stopped_) co_return Result<>();
     auto& scopes = at.engine->modules().get<scope::Scopes>();
-    ASPEN_CO_TRY(const uint64_t scope, co_await scopes.open(cx, kScopeLease));
+    ASPEN_CO_TRY(const uint64_t scope, co_await scopes.open(cx, {kScopeLease}));
     const Result<> used = co_await use(cx, at, scope);
     if (!at.dead()) scopes.close(scope);
     co_return used;

@@ -15,6 +15,7 @@ class EventLogs;
 namespace aspen::daemon {
 
 class Drainer;
+class JobSide;
 class Placer;
 class Sender;
 struct Services;
@@ -66,6 +67,7 @@ struct Services {
   bool keeps_work = false;      // likewise
   Placer* placer = nullptr;     // Fleet sets these two before the node starts
   Drainer* drainer = nullptr;
+  JobSide* jobs = nullptr;          // set by the scopes
   Links::Handler serve_actor = {};  // and Actors these two
   std::function<rt::Task<Result<>>(rt::Cx&)> hand_over_actors = {};
 

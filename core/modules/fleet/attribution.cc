@@ -1,7 +1,10 @@
 #include "core/modules/fleet/attribution.h"
 
+#include "core/base/hash.h"
 #include "core/crypto/tag_rules.h"
+#include "core/module/scope_work.h"
 #include "core/modules/fleet/group_spec.h"
+#include "core/modules/fleet/scoped.h"
 
 namespace aspen::daemon {
 namespace {
@@ -64,6 +67,7 @@ class Attribution {
     const bool puts = op.kind == kv::Op::Kind::put;
     if (!puts && op.kind != kv::Op::Kind::erase) return unattributable();
     if (!op.key.contains('\0')) return records_.emplace(op.key, &op).second ? Result<>() : unattributable();
+    if (is_in(op.key, Area::daemon_group)) take_deed(op);
     if (!authority_pattern(op.key)) return {};
     Authority authority = Authority::parse(op.value);
     if (!puts || op.lease != 0 || authority.principals.empty()) return unattributable();
@@ -72,6 +76,13 @@ class Attribution {
     last = Principal::of(authors_, writer_, last.tags ? &*last.tags : nullptr);
     authorities_[op.key] = op.value = codec::encode(authority);
     return {};
+  }
+
+  void take_deed(const kv::Op& op) {
+    const std::optional<Scoped> owned = Scoped::of_deed(op.key);
+    if (!owned || !module::is_inner_scope(owned->path()) || op.lease != 0) return;
+    const Bytes work(hash_view(hash("aspen scope work", {op.key})));
+    added_.push_back({.kind = op.kind, .key = module::scope_work_key(owned->path(), work), .nested = {}});
   }
 
   // The row that the put replaces. Without a compare of its revision, another write could come between.
@@ -103,7 +114,12 @@ class Attribution {
     const auto had_kind = [&](const MemberSpec& member) {
       return std::ranges::count(before->members, member.kind, &MemberSpec::kind) > 0;
     };
-    if (!before || !std::ranges::all_of(spec->members, had_kind)) add(authority_key(op.key));
+    const auto had_job = [&](const JobChild& job) {
+      return before->jobs && std::ranges::count(*before->jobs, job) > 0;
+    };
+    if (!before || !std::ranges::all_of(spec->members, had_kind) ||
+        (spec->jobs && !std::ranges::all_of(*spec->jobs, had_job)))
+      add(authority_key(op.key));
     return {};
   }
 
@@ -116,7 +132,11 @@ class Attribution {
       if (!pattern.empty() && (!before || std::ranges::count(before->subscriptions, pattern) == 0))
         add(authority_key(op.key, pattern));
     }
-    if (before && before->kind == record->kind) return {};
+    if (record->policy.is_job() && !(before && before->policy.is_job()) && !std::exchange(has_job_, true))
+      added_.push_back({.key = module::system_key(kJobTieArea, {}), .nested = {}});
+    // A job's record is a claim on that job, or on its kind.
+    if (before && before->kind == record->kind && before->policy.is_job() == record->policy.is_job())
+      return {};
     ASPEN_TRY(const Managing* group, managing(record->policy.group));
     const auto member = group->kinds.find(op.key.substr(1));
     if (member == group->kinds.end() || member->second != record->kind) {
@@ -164,6 +184,7 @@ class Attribution {
   std::map<Bytes, Bytes> authorities_;      // that the transaction puts
   std::map<std::string, Managing> groups_;
   std::vector<kv::Op> added_;
+  bool has_job_ = false;
 };
 
 }  // namespace

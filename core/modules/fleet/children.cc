@@ -97,7 +97,7 @@ rt::Task<void> GroupClient::wind_down(rt::Cx& cx, std::string name, uint64_t lif
   const Result<Group> group = co_await read(cx, name, life);
   DurationNs time = 0;
   for (size_t i = 0; group && i < group->members.size(); ++i)
-    time += group->has(i) && group->members[i].hosted() ? shutdown_time(*group, i) : 0;
+    time += group->has(i) && can_be_asked(group->members[i]) ? shutdown_time(*group, i) : 0;
   if (time == 0) co_return;
   const DurationNs left = std::max<DurationNs>(cx.deadline() - cx.now(), 0);
   const auto on_top = [](const TreeNode& node) { return node.parent == 0; };

@@ -83,6 +83,10 @@ rt::Task<Result<TimeNs>> Controller::reconcile(rt::Cx& cx) {
       continue;
     }
     const bool temporary = group.spec.members[index].restart == actor::Restart::temporary;
+    if (action == Supervisor::Action::Kind::ask && member.record.policy.is_job()) {
+      ask_job(group.member_name(index), member, temporary);
+      continue;
+    }
     if (action == Supervisor::Action::Kind::ask) {
       ask(group.member_name(index), member, shutdown_time(group, index), temporary);
       continue;
@@ -122,6 +126,22 @@ void Controller::ask(std::string name, Stored member, DurationNs time, bool is_f
                         });
 }
 
+void Controller::ask_job(std::string name, const Stored& member, bool is_final) {
+  services_.tasks.spawn(
+      "job shutdown",
+      [&services = services_, name = std::move(name), life = member.life, exits = member.record.exit.count,
+       is_final](rt::Cx& cx) -> rt::Task<Result<>> {
+        for (uint64_t written = 0; written == 0;) {
+          ASPEN_CO_TRY(Stored stored, co_await services.storage(name, life).read(cx));
+          if (!is_alive(stored) || stored.record.exit.count != exits) break;
+          stored.record.forced = true;
+          stored.record.exit.is_final = is_final;
+          ASPEN_CO_TRY(written, co_await Edit().update(name, stored).commit(cx, *services.node.store));
+        }
+        co_return Result<>();
+      });
+}
+
 rt::Task<Result<>> Controller::start_member(rt::Cx& cx, const Group& group, size_t index, Edit& edit) {
   const std::string name = group.member_name(index);
   Stored member = group.members[index];
@@ -134,7 +154,7 @@ rt::Task<Result<>> Controller::start_member(rt::Cx& cx, const Group& group, size
       ASPEN_CO_CHECK(co_await services_.storage(name).erase(cx, member.revision));
     member = {group.new_record(index)};
   }
-  if (member.life == 0 || member.record.exit.kind == ExitKind::lost) {
+  if (!member.record.policy.is_job() && (member.life == 0 || member.record.exit.kind == ExitKind::lost)) {
     const Result<NodeId> host = co_await services_.placer->choose(cx, name, member.record, {});
     if (host) member.record.host = *host;
   }

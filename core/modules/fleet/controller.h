@@ -38,6 +38,7 @@ class Controller {
   rt::Task<Result<TimeNs>> reconcile(rt::Cx& cx);
   rt::Task<Result<>> campaign(rt::Cx& cx, const Group& group);
   void ask(std::string name, Stored member, DurationNs time, bool is_final);
+  void ask_job(std::string name, const Stored& member, bool is_final);
   rt::Task<Result<>> start_member(rt::Cx& cx, const Group& group, size_t index, Edit& edit);
   std::vector<NodeId> choose_standbys(const Group& group) const;
   // A member, and a host on which it would be better spread.

@@ -1,4 +1,5 @@
 #include "core/kv/command.h"
+#include "core/module/scope_work.h"
 #include "core/module/store_host.h"
 #include "core/modules/daemon/daemons.h"
 #include "core/modules/fleet/fleet.h"
@@ -16,7 +17,12 @@ std::optional<module::AuditEvent> group_removal(const kv::Op& change) {
 // An earlier leader could not tell whose members a tree's daemons are.
 uint32_t group_version(const kv::Op& put) {
   const Result<GroupSpec> spec = codec::decode<GroupSpec>(put.value, "daemon group");
+  if (spec && spec->jobs) return module::kClusterVersionOwners;
   return spec && spec->tree ? kv::kClusterVersionTeams : 0;
+}
+
+Result<> check_job_keeper(const crypto::Membership& who, BytesView /*value*/) {
+  return who.is_member() ? Result<>() : fail(Code::PERMISSION_DENIED, "only members tie jobs to records");
 }
 
 constexpr module::AreaRule kFleetAreas[] = {
@@ -27,6 +33,12 @@ constexpr module::AreaRule kFleetAreas[] = {
      .use = {module::charge_row<kv::UseKind::daemons, kv::Refusal::beyond_reserve>},
      .version_of = group_version,
      .removal = group_removal},
+    {module::kScopeWorkArea, module::kAnyTicket, module::kOnlyLeader},
+    {.area = kJobTieArea,
+     .read = module::kOnlyAdmin,
+     .write = module::kOnlyAdmin,
+     .on_full_disk = module::every_put<module::OnFullDisk::accepted>,
+     .authorize_value = check_job_keeper},
 };
 
 constexpr module::Metric kFleetMetrics[] = {

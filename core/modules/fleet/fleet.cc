@@ -8,7 +8,6 @@
 #include "core/modules/fleet/view.h"
 
 namespace aspen::daemon {
-namespace {
 
 Result<Group> sized_group(GroupKind type, const std::string& kind, const std::string& name, uint32_t size,
                           const GroupOptions& options) {
@@ -18,8 +17,6 @@ Result<Group> sized_group(GroupKind type, const std::string& kind, const std::st
   ASPEN_CHECK(set_size(group, size));
   return group;
 }
-
-}  // namespace
 
 struct Fleet::Parts {
   explicit Parts(Daemons& owner) : daemons(owner) {}
@@ -115,6 +112,14 @@ rt::Task<Result<std::vector<module::Belonging>>> Fleet::made_by(rt::Cx& cx, std:
   co_return found;
 }
 
+void Fleet::set_job_side(JobSide& side) {
+  parts_->services.jobs = &side;
+}
+
+void Fleet::keep_jobs() {
+  parts_->view.keep_jobs();
+}
+
 Operator& Fleet::orders() {
   return parts_->orders;
 }
@@ -145,6 +150,11 @@ rt::Task<Result<GroupInfo>> Fleet::fork_group(rt::Cx& cx, std::string parent, st
                                               GroupOptions options) {
   ASPEN_CO_TRY(Group group, sized_group(GroupKind::fork, "", name, size, options));
   co_return co_await parts_->groups.fork(cx, std::move(group), parent, options.parent_life);
+}
+
+rt::Task<Result<GroupInfo>> Fleet::create(rt::Cx& cx, Group group, std::string parent, uint64_t parent_life) {
+  if (group.spec.type != GroupKind::fork) return parts_->groups.create(cx, std::move(group));
+  return parts_->groups.fork(cx, std::move(group), std::move(parent), parent_life);
 }
 
 rt::Task<Result<GroupInfo>> Fleet::resize(rt::Cx& cx, std::string name, uint32_t size, uint64_t life) {

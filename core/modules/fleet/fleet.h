@@ -13,7 +13,10 @@
 namespace aspen::daemon {
 
 class Daemons;
+class Edit;
+class JobSide;
 class Operator;
+struct Group;
 
 // Zero or empty means the default.
 struct SupervisorOptions {
@@ -28,6 +31,7 @@ struct SupervisorOptions {
   bool is_volatile = false;
   std::vector<std::string> where = {};     // one per child
   std::vector<std::string> settings = {};  // one per child: KEY=VALUE, separated by spaces
+  std::vector<Bytes> payloads = {};        // one per child; those of jobs count
 };
 
 // As in SupervisorOptions.
@@ -37,6 +41,7 @@ struct ChildOptions {
   std::vector<std::string> where = {};
   std::vector<std::string> settings = {};
   uint64_t life = 0;  // of the supervisor
+  std::vector<Bytes> payloads = {};
 };
 
 struct GroupOptions {
@@ -69,6 +74,9 @@ class Fleet final : public module::Module, public module::Attributor, public mod
                                             GroupOptions options);
   rt::Task<Result<GroupInfo>> fork_group(rt::Cx& cx, std::string parent, std::string name, uint32_t size,
                                          GroupOptions options);
+  // Any of the four above. `parent` is that of forks.
+  rt::Task<Result<GroupInfo>> create(rt::Cx& cx, Group group, std::string parent = {},
+                                     uint64_t parent_life = 0);
   rt::Task<Result<GroupInfo>> resize(rt::Cx& cx, std::string name, uint32_t size, uint64_t life);
   rt::Task<Result<GroupInfo>> add_children(rt::Cx& cx, std::string name, std::vector<std::string> children,
                                            std::vector<std::string> kinds, ChildOptions options);
@@ -107,6 +115,10 @@ class Fleet final : public module::Module, public module::Attributor, public mod
   rt::Task<Result<HostInfo>> drain(rt::Cx& cx, std::optional<NodeId> node);
   rt::Task<Result<HostInfo>> drain_wait(rt::Cx& cx, std::optional<NodeId> node, uint64_t daemons);
   Operator& orders();
+
+  // See job_records.h. `side` outlives the fleet's work.
+  void set_job_side(JobSide& side);
+  void keep_jobs();
 
   // Closes this node's registrations and waits until their daemons have moved.
   rt::Task<Result<>> hand_over(rt::Cx& cx);

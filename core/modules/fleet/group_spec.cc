@@ -13,10 +13,18 @@ std::string Group::member_name(size_t index) const {
   return spec.type == GroupKind::standby ? name : name + '/' + spec.members[index].id;
 }
 
+const JobChild* GroupSpec::job_of(size_t member) const {
+  if (!jobs) return nullptr;
+  const auto found = std::ranges::find(*jobs, members[member].id, &JobChild::id);
+  return found != jobs->end() ? &*found : nullptr;
+}
+
 Record Group::new_record(size_t index) const {
   Record record{.kind = spec.members[index].kind, .phase = Phase::recovering};
   record.policy = {spec.members[index].placement, name, spec.type == GroupKind::supervisor};
   record.settings.is_volatile = spec.is_volatile;
+  // Not `supervised`, by which hosts would take it for one whose host is lost.
+  if (spec.job_of(index) != nullptr) record.policy = {{{std::string(kJobTag)}}, name};
   return record;
 }
 

@@ -2,7 +2,9 @@
 #pragma once
 
 #include "core/actor/supervision.h"
+#include "core/modules/daemon/placement/edit.h"
 #include "core/modules/daemon/placement/placement.h"
+#include "core/modules/fleet/job_records.h"
 
 namespace aspen::daemon {
 
@@ -64,6 +66,24 @@ struct Tree {
   }
 };
 
+// What each start of a child that is a job submits.
+struct JobChild {
+  std::string id;  // as MemberSpec::id
+  Bytes payload = {};
+  bool json = false;
+  uint32_t attempts_max = 1;
+  DurationNs attempt_timeout = 0;
+
+  bool operator==(const JobChild&) const = default;
+  static void fields(auto& self, auto& field) {
+    field("id", self.id, kPolicyName);
+    field("payload", self.payload, {.max = kChildPayloadBytesMax});
+    field("json", self.json);
+    field("attempts_max", self.attempts_max, {.min = 1});
+    field("attempt_timeout", self.attempt_timeout);
+  }
+};
+
 struct GroupSpec {
   static constexpr uint64_t kKind = 22;
   GroupKind type = GroupKind::supervisor;
@@ -71,9 +91,12 @@ struct GroupSpec {
   bool is_volatile = false;
   uint32_t standbys = 0;
   std::vector<MemberSpec> members = {};
-  std::string failure = {};      // why the supervisor gave up
-  codec::Added<Tree> tree = {};  // from cluster version 4
+  std::string failure = {};                       // why the supervisor gave up
+  codec::Added<Tree> tree = {};                   // from cluster version 4
+  codec::Added<std::vector<JobChild>> jobs = {};  // from cluster version 6
 
+  // Null if that member is a daemon.
+  const JobChild* job_of(size_t member) const;
   static void fields(auto& self, auto& field) {
     field("type", self.type, {.max = std::to_underlying(GroupKind::standby)});
     field("strategy", self.options.strategy, {.max = std::to_underlying(actor::Strategy::rest_for_one)});
@@ -86,6 +109,7 @@ struct GroupSpec {
     field("members", self.members, {.count = kMembersMax});
     field("failure", self.failure, kReasonField);
     field("tree", self.tree);
+    field("jobs", self.jobs, {.count = kMembersMax});
   }
 };
 
@@ -99,6 +123,7 @@ struct Group {
   uint64_t revision = 0;
   std::vector<Stored> members = {};
   std::optional<Authority> authority = {};
+  std::function<void(Edit&)> on_creation = {};  // adds to the transaction that stores it
 
   Bytes key() const { return module::system_key(module::Area::daemon_group, name); }
   std::string member_name(size_t index) const;

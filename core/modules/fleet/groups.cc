@@ -35,6 +35,8 @@ MemberInfo describe_member(const Group& group, size_t index) {
   if (member.hosted() && is_alive(member)) info.host = member.record.host;
   info.phase = phase_of(member);
   info.exits = member.record.exit.count;
+  if (member.record.policy.is_job() && member.record.exit_position != 0)
+    info.job = fmt::format("{}/{}", member.record.kind, member.record.exit_position);
   if (info.exits > 0) info.last_exit = exit_text(member.record.exit);
   return info;
 }
@@ -90,7 +92,11 @@ rt::Task<Result<>> GroupClient::add_members(rt::Cx& cx, Group& group, size_t fir
     if (member.life != 0 && !member.owner)
       std::ignore = co_await services_.storage(name).erase(cx, member.revision);
     member = {group.new_record(i)};
-    ASPEN_CO_TRY(member.record.host, co_await services_.placer->choose(cx, name, member.record, {}));
+    if (member.record.policy.is_job()) {
+      ASPEN_CO_CHECK(services_.jobs->check_kind(member.record.kind));
+    } else {
+      ASPEN_CO_TRY(member.record.host, co_await services_.placer->choose(cx, name, member.record, {}));
+    }
     if (group.spec.type == GroupKind::supervisor) {  // which starts them in order
       member.record.phase = Phase::exited;
       member.record.exit.kind = ExitKind::shutdown;
@@ -111,6 +117,7 @@ rt::Task<Result<>> GroupClient::store_new(rt::Cx& cx, Group& group) {
     Edit edit;
     ASPEN_CO_CHECK(co_await add_members(cx, group, 0, edit));
     edit.put(authority_key(group.key()), codec::encode(services_.authority()));
+    if (group.on_creation) group.on_creation(edit);
     ASPEN_CO_TRY(group.life, co_await edit.commit(cx, store_));
   }
   forget_route(group.name);
@@ -127,6 +134,7 @@ rt::Task<Result<>> GroupClient::wait_started(rt::Cx& cx, std::string name, uint6
     for (const auto& [key, slot] : layout_of(group)) {
       if (key <= after || key > last || slot.node.nested) continue;
       const Record& record = group.members[slot.members[0]].record;
+      if (record.policy.is_job()) break;  // it waits for a worker, and the later children for it
       if (record.failure) co_return std::unexpected(*record.failure);
       started = started && (record.phase == Phase::running || record.exit.is_final);
     }

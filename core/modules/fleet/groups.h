@@ -16,6 +16,9 @@ namespace aspen::daemon {
 // Gives a replica, fork or standby group `size` copies of its first member.
 Result<> set_size(Group& group, uint32_t size);
 
+Result<Group> sized_group(GroupKind type, const std::string& kind, const std::string& name, uint32_t size,
+                          const GroupOptions& options);
+
 class GroupClient {
  public:
   struct Member {

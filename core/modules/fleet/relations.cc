@@ -3,6 +3,7 @@
 #include "core/base/crc32c.h"
 #include "core/modules/daemon/control.h"
 #include "core/modules/daemon/sender.h"
+#include "core/modules/fleet/job_records.h"
 
 namespace aspen::daemon {
 namespace {
@@ -50,6 +51,23 @@ Result<> add_relation(const Services& services, const std::string& name, Record&
   return {};
 }
 
+// A name that no daemon has may be that of a job, which then gets a record.
+rt::Task<Result<Stored>> find_party(rt::Cx& cx, Services& services, Party party) {
+  for (Storage storage = services.storage(party.name, party.life);;) {
+    Result<Stored> found = co_await storage.find(cx);
+    if (found || found.error().code != Code::NOT_FOUND || party.life != 0 ||
+        !party.name.ends_with(kJobSuffix))
+      co_return found;
+    const std::string id = party.name.substr(0, party.name.size() - kJobSuffix.size());
+    Result<Record> record = co_await services.jobs->record_for(cx, id);
+    if (!record && record.error().code == Code::INVALID_ARGUMENT) co_return found;
+    ASPEN_CO_CHECK(record);
+    ASPEN_CO_TRY(const uint64_t written,
+                 co_await Edit().update(party.name, {*record}).commit(cx, *services.node.store));
+    if (written == 0) ASPEN_CO_CHECK(co_await cx.sleep(kRetryDelayMin));
+  }
+}
+
 }  // namespace
 
 rt::Task<Result<>> relate(rt::Cx& cx, Services& services, Party watcher, Party target, Relation::Kind kind,
@@ -62,8 +80,11 @@ rt::Task<Result<>> relate(rt::Cx& cx, Services& services, Party watcher, Party t
     co_return fail(Code::INVALID_ARGUMENT, "{} cannot link to or monitor itself", label(name));
   ASPEN_CO_CHECK(co_await services.mesh.enter(cx));
   for (Storage others = services.storage(other, target.life);;) {
-    ASPEN_CO_TRY(Stored first, co_await services.storage(name, watcher.life).find(cx));
-    ASPEN_CO_TRY(Stored second, co_await (remove ? others.read(cx) : others.find(cx)));
+    ASPEN_CO_TRY(Stored first, co_await find_party(cx, services, watcher));
+    ASPEN_CO_TRY(Stored second, co_await (remove ? others.read(cx) : find_party(cx, services, target)));
+    for (const Stored* party : {&first, &second}) {
+      if (party->record.policy.is_job()) ASPEN_CO_CHECK(services.jobs->check_kind(party->record.kind));
+    }
     const bool mutual = kind != Relation::Kind::monitor && second.exists();
     if (remove) {
       drop_relation(first.record, other, kind);
@@ -75,7 +96,7 @@ rt::Task<Result<>> relate(rt::Cx& cx, Services& services, Party watcher, Party t
         ASPEN_CO_CHECK(add_relation(services, other, second.record, name, first, Relation::Kind::link));
     }
     Edit edit;
-    if (mutual) edit.update(other, second);
+    if (mutual || (second.exists() && is_adopted_job(second.record))) edit.update(other, second);
     ASPEN_CO_TRY(const uint64_t written, co_await edit.update(name, first).commit(cx, *services.node.store));
     if (written != 0) co_return Result<>();
   }
@@ -119,6 +140,7 @@ rt::Task<Result<>> resume_daemon(rt::Cx& cx, Services& services, std::string nam
 rt::Task<Result<>> revive(rt::Cx& cx, Services& services, Record& record) {
   record.phase = Phase::recovering;
   record.exit.is_final = false;
+  if (record.policy.is_job()) record.forced = false;
   for (Relation& relation : std::exchange(record.policy.relations, {})) {
     if (relation.kind == Relation::Kind::link) {
       ASPEN_CO_TRY(const Stored target, co_await services.storage(relation.target).read(cx));
@@ -141,7 +163,9 @@ void ExitRelay::on_record(const std::string& name, const Stored& stored) {
     for (const Relation& relation : before.mapped()) watchers_.erase({relation.target, name});
   }
   const std::vector<Relation>& relations = stored.record.policy.relations;
-  if (relations.empty() || !is_alive(stored) || stored.record.host != services_.id()) return;
+  const bool is_mine =
+      host_ != nullptr ? stored.record.host == services_.id() : stored.record.policy.is_job();
+  if (relations.empty() || !is_alive(stored) || !is_mine) return;
   relations_[name] = relations;
   for (const Relation& relation : relations) watchers_.emplace(relation.target, name);
   const bool unchecked = !before || before.mapped() != relations;
@@ -161,6 +185,24 @@ void ExitRelay::schedule(const std::string& name) {
   });
 }
 
+// A daemon drops a repeated event, so it does not matter if `edit` fails. A job's signal is part of it.
+rt::Task<Result<>> ExitRelay::notify(rt::Cx& cx, const std::string& name, const Stored& stored,
+                                     const Relation& relation, const std::string& source, const Exit& exit,
+                                     Edit& edit) {
+  if (host_ == nullptr) {
+    if (stored.record.phase != Phase::running) co_return fail(Code::UNAVAILABLE, "its job has not begun");
+    ASPEN_CO_TRY(kv::Op signal, services_.jobs->exit_signal(stored, source, exit));
+    edit.add(std::move(signal));
+    co_return Result<>();
+  }
+  const EventKind kind = relation.kind == Relation::Kind::trap ? EventKind::exit : EventKind::down;
+  const std::shared_ptr<Instance> instance = host_->find(name);
+  if (!instance || instance->owner() != stored.owner)
+    co_return fail(Code::UNAVAILABLE, "it does not run here");
+  ASPEN_CO_CHECK(co_await instance->signal(cx, kind, source, exit_text(exit), relation.life, exit.count));
+  co_return Result<>();
+}
+
 rt::Task<Result<bool>> ExitRelay::deliver(rt::Cx& cx, std::string name) {
   ASPEN_CO_TRY(Stored stored, co_await services_.storage(name).read(cx));
   // It may be restarted before this host's view shows that it exited.
@@ -171,22 +213,19 @@ rt::Task<Result<bool>> ExitRelay::deliver(rt::Cx& cx, std::string name) {
     const std::optional<Exit> exit = unseen_exit(relation, target);
     if (!exit) continue;
     const uint64_t cause = cause_of(relation.target, relation.life, *exit);
+    const std::string source = party_name(relation.target, target.record);
+    Edit edit;
     if (relation.kind != Relation::Kind::link) {
-      // The daemon drops a repeated event, so it does not matter if the write below fails.
-      const EventKind kind = relation.kind == Relation::Kind::trap ? EventKind::exit : EventKind::down;
-      const std::shared_ptr<Instance> instance = host_.find(name);
-      if (!instance || instance->owner() != stored.owner)
-        co_return fail(Code::UNAVAILABLE, "it does not run here");
-      ASPEN_CO_CHECK(
-          co_await instance->signal(cx, kind, relation.target, exit_text(*exit), relation.life, exit->count));
+      ASPEN_CO_CHECK(co_await notify(cx, name, stored, relation, source, *exit, edit));
     } else if (exit->kind != ExitKind::normal && cause != cause_of(name, stored.life, record.exit)) {
       mark_exited(record, ExitKind::linked,
-                  exit->kind == ExitKind::linked ? exit->message : relation.target + ": " + exit_text(*exit));
+                  exit->kind == ExitKind::linked ? exit->message : source + ": " + exit_text(*exit));
       record.exit.cause = cause;
     }
     relation.seen = exit->count;
-    if (exit->kind == ExitKind::stopped) drop_relation(record, relation.target, relation.kind);
-    Edit edit;
+    if (exit->kind == ExitKind::stopped ||
+        (is_adopted_job(target.record) && !ASPEN_MUTANT("job-exit-comes-twice")))
+      drop_relation(record, relation.target, relation.kind);
     is_alive(stored) ? edit.update(name, stored) : edit.release(name, stored);
     ASPEN_CO_CHECK(co_await edit.commit(cx, *services_.node.store));
     co_return true;

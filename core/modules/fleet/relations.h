@@ -1,4 +1,4 @@
-// Links and monitors between daemons, and exits that other nodes cause.
+// Links and monitors between daemons and jobs (job_records.h), and exits that other nodes cause.
 //
 // A daemon's record lists the daemons that it watches and the last exit of each that it has handled. Its
 // host compares that with their records, so no exit is lost when either side's host fails.
@@ -30,20 +30,23 @@ rt::Task<Result<>> resume_daemon(rt::Cx& cx, Services& services, std::string nam
 // Prepares the record of an exited daemon for a restart. Exits since its own no longer cascade to it.
 rt::Task<Result<>> revive(rt::Cx& cx, Services& services, Record& record);
 
-// Delivers exits to the daemons of this host.
+// Delivers exits to the daemons of a host, or without one to jobs.
 class ExitRelay {
  public:
-  ExitRelay(Services& services, Host& host) : services_(services), host_(host) {}
+  ExitRelay(Services& services, Host* host) : services_(services), host_(host) {}
 
   void on_record(const std::string& name, const Stored& stored);
 
  private:
   void schedule(const std::string& name);
+  rt::Task<Result<>> notify(rt::Cx& cx, const std::string& name, const Stored& stored,
+                            const Relation& relation, const std::string& source, const Exit& exit,
+                            Edit& edit);
   // Handles one exit; false if there was none.
   rt::Task<Result<bool>> deliver(rt::Cx& cx, std::string name);
 
   Services& services_;
-  Host& host_;
+  Host* host_;
   std::map<std::string, std::vector<Relation>> relations_;  // of this host's daemons
   std::set<std::pair<std::string, std::string>> watchers_;  // target and watcher
   std::map<std::string, bool> running_;                     // whether the task has to look again

@@ -1,12 +1,15 @@
 #include "core/modules/fleet/scoped.h"
 
-#include "core/modules/daemon/placement/edit.h"
+#include "core/module/scope_work.h"
 #include "core/modules/daemon/placement/shutdown.h"
+#include "core/modules/fleet/groups.h"
 
 namespace aspen::daemon {
 namespace {
 
 constexpr BytesView kScopeMark{"\0\2", 2};
+constexpr BytesView kDaemonDeed{"\0\3", 2};
+constexpr BytesView kGroupDeed{"\0\4", 2};
 
 std::string scope_tag_of(const Stored& stored) {
   for (const std::string& tag : stored.record.policy.placement.tags) {
@@ -15,13 +18,7 @@ std::string scope_tag_of(const Stored& stored) {
   return {};
 }
 
-}  // namespace
-
-Bytes scope_mark_key(const std::string& name, const std::string& tag) {
-  return module::system_key(module::Area::daemon_group, name).append(kScopeMark).append(tag);
-}
-
-rt::Task<Result<>> end_scoped(rt::Cx& cx, Services& services, std::string name, std::string tag) {
+rt::Task<Result<>> end_scoped_daemon(rt::Cx& cx, Services& services, std::string name, std::string tag) {
   Storage storage = services.storage(name);
   ASPEN_CO_TRY(const Stored stored, co_await storage.read(cx));
   if (scope_tag_of(stored) != tag) co_return Result<>();
@@ -32,37 +29,106 @@ rt::Task<Result<>> end_scoped(rt::Cx& cx, Services& services, std::string name, 
   co_return Result<>();
 }
 
+// A group has the life of its deed.
+rt::Task<Result<>> end_scoped_group(rt::Cx& cx, Services& services, Scoped owned) {
+  ASPEN_CO_TRY(const kv::GetReply deed, co_await services.node.store->get(cx, {owned.deed_key()}));
+  if (!deed.record) co_return Result<>();
+  GroupClient groups(services);
+  co_await groups.wind_down(cx, owned.name, deed.record->mod_revision);
+  const Result<> stopped = co_await groups.stop(cx, owned.name, deed.record->mod_revision);
+  co_return stopped || stopped.error().code == Code::NOT_FOUND ? Result<>() : stopped;
+}
+
+}  // namespace
+
+std::optional<Scoped> Scoped::of_deed(BytesView key) {
+  const size_t end = std::min(key.find('\0'), key.size());
+  const BytesView rest = key.substr(end);
+  const bool is_group = rest.starts_with(kGroupDeed);
+  if ((!is_group && !rest.starts_with(kDaemonDeed)) || !rest.substr(2).starts_with(kScopeTag)) return {};
+  return Scoped{std::string(key.substr(1, end - 1)), std::string(rest.substr(2)), is_group};
+}
+
+Bytes Scoped::mark_key() const {
+  return module::system_key(module::Area::daemon_group, name).append(kScopeMark).append(tag);
+}
+
+Bytes Scoped::deed_key() const {
+  return module::system_key(module::Area::daemon_group, name)
+      .append(is_group ? kGroupDeed : kDaemonDeed)
+      .append(tag);
+}
+
+bool Scoped::has_deed() const {
+  return is_group || module::is_inner_scope(path());
+}
+
+void Scoped::claim(Edit& edit, kv::LeaseId lease) const {
+  edit.put(mark_key(), {}, lease);
+  if (has_deed()) edit.put(deed_key(), {});
+}
+
+// A leader of an earlier release refuses the read, and has no such rows.
+rt::Task<Result<>> await_inner_work(rt::Cx& cx, module::SystemStore& store, std::string path) {
+  const module::Span below = module::work_below(path);
+  const TimeNs until = cx.after(module::kInnerTime);
+  for (rt::Backoff backoff = kRetries; cx.now() < until && !ASPEN_MUTANT("scope-daemon-ends-before-inner");) {
+    const Result<kv::RangeReply> work = co_await store.range(cx, {below.start, below.end, 1});
+    if (work ? work->entries.empty() : work.error().code == Code::PERMISSION_DENIED) break;
+    ASPEN_CO_CHECK(co_await cx.sleep(backoff.next()));
+  }
+  co_return Result<>();
+}
+
+rt::Task<Result<>> end_scoped(rt::Cx& cx, Services& services, Scoped owned) {
+  ASPEN_CO_CHECK(co_await (owned.is_group ? end_scoped_group(cx, services, owned)
+                                          : end_scoped_daemon(cx, services, owned.name, owned.tag)));
+  if (owned.has_deed())
+    ASPEN_CO_CHECK(co_await Edit().erase(owned.deed_key()).commit(cx, *services.node.store));
+  co_return Result<>();
+}
+
 void ScopeReaper::on_record(const std::string& name, const Stored& stored) {
   tags_.erase(name);
-  if (std::string tag = scope_tag_of(stored); !tag.empty()) tags_[name] = std::move(tag);
-  check(name);
+  if (std::string tag = scope_tag_of(stored); !tag.empty()) check({name, tags_[name] = std::move(tag)});
 }
 
 bool ScopeReaper::on_group_row(const Bytes& rest, bool exists) {
+  const Bytes key = module::system_key(module::Area::daemon_group, rest);
+  if (const std::optional<Scoped> owned = Scoped::of_deed(key)) {
+    deeds_.erase(*owned);
+    if (exists) check(*deeds_.insert(*owned).first);
+    return true;
+  }
   const size_t end = rest.find('\0');
   if (end == Bytes::npos || !BytesView(rest).substr(end).starts_with(kScopeMark)) return false;
-  const Bytes key = module::system_key(module::Area::daemon_group, rest);
   marks_.erase(key);
   if (exists) marks_.insert(key);
-  check(rest.substr(0, end));
+  for (const bool is_group : {false, true})
+    check({rest.substr(0, end), rest.substr(end + kScopeMark.size()), is_group});
   return true;
 }
 
-bool ScopeReaper::lacks_mark(const std::string& name) const {
-  return tags_.contains(name) && !marks_.contains(scope_mark_key(name, tags_.at(name)));
+bool ScopeReaper::lacks_mark(const Scoped& owned) const {
+  const bool is_tagged = !owned.is_group && tags_.contains(owned.name) && tags_.at(owned.name) == owned.tag;
+  return (is_tagged || deeds_.contains(owned)) && !marks_.contains(owned.mark_key());
 }
 
-void ScopeReaper::check(const std::string& name) {
-  if (!lacks_mark(name) || ASPEN_MUTANT("scope-daemon-outlives-owner") || !checking_.insert(name).second)
-    return;
-  services_.tasks.spawn("scope reaper", [this, name](rt::Cx& cx) -> rt::Task<Result<>> {
-    while (lacks_mark(name)) {
-      const std::string tag = tags_.at(name);
-      const Result<kv::GetReply> mark = co_await services_.node.store->get(cx, {scope_mark_key(name, tag)});
-      if (mark && !mark->record) std::ignore = co_await end_scoped(cx, services_, name, tag);
+void ScopeReaper::check(const Scoped& owned) {
+  const bool outlives = owned.is_group ? ASPEN_MUTANT("scope-group-outlives-owner")
+                                       : ASPEN_MUTANT("scope-daemon-outlives-owner");
+  if (!lacks_mark(owned) || outlives || !checking_.insert(owned).second) return;
+  services_.tasks.spawn("scope reaper", [this, owned](rt::Cx& cx) -> rt::Task<Result<>> {
+    module::SystemStore& store = *services_.node.store;
+    while (lacks_mark(owned)) {
+      const Result<kv::GetReply> mark = co_await store.get(cx, {owned.mark_key()});
+      if (mark && !mark->record) {
+        ASPEN_CO_CHECK(co_await await_inner_work(cx, store, std::string(owned.path())));
+        std::ignore = co_await end_scoped(cx, services_, owned);
+      }
       ASPEN_CO_CHECK(co_await cx.sleep(kRecheckPeriod));
     }
-    checking_.erase(name);
+    checking_.erase(owned);
     co_return Result<>();
   });
 }

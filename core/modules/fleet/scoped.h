@@ -1,21 +1,44 @@
-// Daemons that end with a scope.
+// Daemons, supervisors and groups that end with a scope.
 //
-// Such a daemon has its scope's tag in its placement, and a mark: a row on the lease of the scope's owner,
-// which is written before the spawn. Hosts delete every tagged daemon that has no mark, so a spawn that is
-// still in flight when the lease ends leaves nothing either.
+// Each has a mark: a row on the lease of the scope's owner. A daemon has its scope's tag in its placement,
+// and its mark is written before the spawn. Hosts delete every tagged daemon that has no mark, so a spawn
+// that is still in flight when the lease ends leaves nothing either.
+//
+// A group has a deed instead of the tag: a row that is written with it, and erased once the scope has ended
+// it. So has a daemon of an inner scope, because the leader derives module::scope_work_key from deeds.
 //
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/modules/daemon/placement/edit.h"
 #include "core/modules/daemon/services.h"
 
 namespace aspen::daemon {
 
 inline constexpr DurationNs kScopedShutdownTime = 5 * kSecond;
 
-Bytes scope_mark_key(const std::string& name, const std::string& tag);
-// Shuts the daemon down and deletes it, if it has that tag.
-rt::Task<Result<>> end_scoped(rt::Cx& cx, Services& services, std::string name, std::string tag);
+// Something that a scope owns. The tag is kScopeTag and the scope's path.
+struct Scoped {
+  std::string name;
+  std::string tag;
+  bool is_group = false;
+
+  // Of a row in Area::daemon_group.
+  static std::optional<Scoped> of_deed(BytesView key);
+  std::string_view path() const { return std::string_view(tag).substr(kScopeTag.size()); }
+  Bytes mark_key() const;
+  Bytes deed_key() const;
+  bool has_deed() const;
+  // Adds its mark and its deed.
+  void claim(Edit& edit, kv::LeaseId lease) const;
+
+  auto operator<=>(const Scoped&) const = default;
+};
+
+// Until the scopes inside that one have no work left, for module::kInnerTime at most.
+rt::Task<Result<>> await_inner_work(rt::Cx& cx, module::SystemStore& store, std::string path);
+// Shuts it down and deletes it, unless its name has passed to another.
+rt::Task<Result<>> end_scoped(rt::Cx& cx, Services& services, Scoped owned);
 
 // A host's part. Its view may be stale, so that only decides whether to read the mark.
 class ScopeReaper {
@@ -23,17 +46,18 @@ class ScopeReaper {
   explicit ScopeReaper(Services& services) : services_(services) {}
 
   void on_record(const std::string& name, const Stored& stored);
-  // False if the row of Area::daemon_group is no mark.
+  // False if the row of Area::daemon_group is neither a mark nor a deed.
   bool on_group_row(const Bytes& rest, bool exists);
 
  private:
-  bool lacks_mark(const std::string& name) const;
-  void check(const std::string& name);
+  bool lacks_mark(const Scoped& owned) const;
+  void check(const Scoped& owned);
 
   Services& services_;
   std::map<std::string, std::string> tags_;  // by daemon
+  std::set<Scoped> deeds_;
   std::set<Bytes> marks_;
-  std::set<std::string> checking_;
+  std::set<Scoped> checking_;
 };
 
 }  // namespace aspen::daemon

@@ -238,7 +238,7 @@ void Supervisor::collect(const Group& group, const Layout& layout, std::vector<A
       actions.push_back({Action::Kind::start, index});
     } else if (child.expect == Expect::stop) {
       actions.push_back({slot.node.shutdown != 0 ? Action::Kind::force : Action::Kind::stop, index});
-    } else if (asks && !member.owner) {
+    } else if (asks && !member.owner && !member.record.policy.is_job()) {
       actions.push_back({Action::Kind::stop, index});
     } else if (child.expect == Expect::ask) {
       child.expect = Expect::asked;

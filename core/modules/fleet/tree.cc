@@ -45,8 +45,20 @@ bool parse_setting(std::string_view text, T& value) {
   return error == std::errc() && end == text.data() + text.size() && !text.starts_with('-');
 }
 
-// A child without a kind and with a strategy is a supervisor.
-Result<> apply_settings(const std::string& settings, bool has_kind, TreeNode& node) {
+bool apply_job_setting(const std::string& key, const std::string& value, JobChild& job) {
+  if (key == "job") job.json = value == "json";
+  return (key == "job" && (job.json || value == "bytes")) ||
+         (key == "attempts_max" && parse_setting(value, job.attempts_max) && job.attempts_max > 0) ||
+         (key == "attempt_timeout_ns" && parse_setting(value, job.attempt_timeout));
+}
+
+// A child without a kind and with a strategy is a supervisor. One whose first setting is `job` is a job.
+Result<> apply_settings(const std::string& settings, bool has_kind, TreeNode& node,
+                        std::optional<JobChild>& job) {
+  if (has_kind && settings.starts_with("job=")) {
+    job = {node.id};
+    node.shutdown = kJobShutdownDefault;
+  }
   SupervisorOptions nested;
   for (const std::string& word : words_of(settings)) {
     const std::string key = word.substr(0, word.find('='));
@@ -58,14 +70,30 @@ Result<> apply_settings(const std::string& settings, bool has_kind, TreeNode& no
                                       (key == "period_ns" && parse_setting(value, nested.period)) ||
                                       (key == "backoff_ns" && parse_setting(value, nested.backoff)) ||
                                       (key == "backoff_max_ns" && parse_setting(value, nested.backoff_max));
-    if (valid) continue;
+    if (valid || (job && apply_job_setting(key, value, *job))) continue;
     return fail(Code::INVALID_ARGUMENT,
-                "the setting {} of child {} is not valid; a daemon takes shutdown_ns=N, and a supervisor "
+                "the setting {} of child {} is not valid; a daemon takes shutdown_ns=N, a job also "
+                "attempts_max=N and attempt_timeout_ns=N after job=json or job=bytes, and a supervisor "
                 "strategy=NAME, restarts_max=N, period_ns=N, backoff_ns=N and backoff_max_ns=N",
                 aspen::quoted(word, module::kNameBytesMax), aspen::quoted(node.id, module::kNameBytesMax));
   }
   if (nested.strategy.empty()) return {};
   ASPEN_TRY(node.nested.emplace().options, supervision_of(nested));
+  return {};
+}
+
+Result<> append_job(GroupSpec& spec, JobChild job, const std::string& where) {
+  const std::string child = aspen::quoted(job.id, module::kNameBytesMax);
+  if (!where.empty()) return fail(Code::INVALID_ARGUMENT, "the job {} takes no `where`; give it tags", child);
+  if (!spec.jobs) spec.jobs.emplace();
+  size_t bytes = job.payload.size();
+  for (const JobChild& other : *spec.jobs) bytes += other.payload.size();
+  if (job.payload.size() > kChildPayloadBytesMax || bytes > kChildPayloadsBytesMax)
+    return fail(
+        Code::LIMIT_EXCEEDED,
+        "the payload of child {} is too large: each has at most {} bytes, and all {}; put it in a blob",
+        child, kChildPayloadBytesMax, kChildPayloadsBytesMax);
+  spec.jobs->push_back(std::move(job));
   return {};
 }
 
@@ -92,6 +120,10 @@ Layout layout_of(const Group& group) {
 DurationNs shutdown_time(const Group& group, size_t member) {
   if (!group.spec.tree) return 0;
   return std::ranges::find(group.spec.tree->nodes, group.spec.members[member].id, &TreeNode::id)->shutdown;
+}
+
+bool can_be_asked(const Stored& member) {
+  return member.hosted() || (member.record.policy.is_job() && is_alive(member));
 }
 
 bool any_alive(const Group& group, const Slot& slot) {
@@ -148,10 +180,11 @@ Result<GroupSpec> supervisor_spec(const std::vector<std::string>& children,
   GroupSpec spec{.is_volatile = given.is_volatile};
   ASPEN_TRY(spec.options, supervision_of(given));
   spec.tree.emplace().spread = given.spread;
-  ASPEN_CHECK(
-      append_children(spec, children, kinds, {given.restarts, given.tags, given.where, given.settings}));
-  if (std::ranges::none_of(spec.tree->nodes,
-                           [](const TreeNode& node) { return node.nested || node.shutdown != 0; }))
+  ASPEN_CHECK(append_children(spec, children, kinds,
+                              {given.restarts, given.tags, given.where, given.settings, 0, given.payloads}));
+  if (!spec.jobs && std::ranges::none_of(spec.tree->nodes, [](const TreeNode& node) {
+        return node.nested || node.shutdown != 0;
+      }))
     spec.tree.reset();
   return spec;
 }
@@ -166,18 +199,26 @@ void make_tree(Group& group) {
 Result<> append_children(GroupSpec& spec, const std::vector<std::string>& children,
                          const std::vector<std::string>& kinds, ChildOptions given) {
   bool complete = kinds.size() == children.size();
-  for (std::vector<std::string>* list : {&given.restarts, &given.tags, &given.where, &given.settings}) {
+  for (std::vector<std::string>* list :
+       {&given.restarts, &given.tags, &given.where, &given.settings, &given.payloads}) {
     if (list->empty()) list->resize(children.size());
     complete = complete && list->size() == children.size();
   }
   if (!complete)
-    return fail(Code::INVALID_ARGUMENT,
-                "kinds, restarts, tags, where and settings need one entry for each of the {} children",
-                children.size());
+    return fail(
+        Code::INVALID_ARGUMENT,
+        "kinds, restarts, tags, where, settings and payloads need one entry for each of the {} children",
+        children.size());
   Tree& tree = *spec.tree;
   for (size_t i = 0; i < children.size(); ++i) {
     TreeNode node{.key = ++tree.last_key, .id = children[i]};
-    ASPEN_CHECK(apply_settings(given.settings[i], !kinds[i].empty(), node));
+    std::optional<JobChild> job;
+    ASPEN_CHECK(apply_settings(given.settings[i], !kinds[i].empty(), node, job));
+    if (job) {
+      job->payload = std::move(given.payloads[i]);
+      ASPEN_CHECK(append_job(spec, *std::move(job), given.where[i]));
+      if (given.restarts[i].empty()) given.restarts[i] = "transient";
+    }
     // Of the supervisors whose names lead its own, the innermost is the latest.
     for (size_t j = 0; j < std::min(tree.nodes.size(), kMembersMax); ++j) {
       const TreeNode& other = tree.nodes[j];
@@ -222,6 +263,8 @@ bool drop_removed(const Group& group, Edit& edit) {
     if (slot.node.nested) continue;
     const size_t index = slot.members[0];
     if (!drops) kept.members.push_back(group.spec.members[index]);
+    if (drops && kept.jobs)
+      std::erase_if(*kept.jobs, [&slot](const JobChild& job) { return job.id == slot.node.id; });
     if (drops && group.has(index)) edit.remove(slot.name, group.members[index]);
   }
   if (!dropped.empty()) edit.put(group.key(), codec::encode(kept));

@@ -24,6 +24,8 @@ using Layout = std::map<uint64_t, Slot>;  // by key
 // Requires: group.check() passes.
 Layout layout_of(const Group& group);
 DurationNs shutdown_time(const Group& group, size_t member);
+// Whether something runs the member, which could shut it down in order.
+bool can_be_asked(const Stored& member);
 bool any_alive(const Group& group, const Slot& slot);
 // For Group::check().
 Result<> check_tree(const Group& group);

@@ -23,6 +23,20 @@ void View::on_peer(const mesh::Change& change) {
     poll_for_a_while();
 }
 
+// A host's mirror has passed the records already, so it gets another one for the jobs.
+void View::keep_jobs() {
+  if (tasks_.cancelled()) return;
+  if (mirrors_.empty()) start();
+  jobs_.emplace(*services_.node.store, Span::prefix(module::Area::daemon_record, {}),
+                module::MirrorOptions{.on_row = [this](const Bytes& name, const kv::Record* row) {
+                  if (name.contains('\0')) return;
+                  const Stored stored = parse_record(row);
+                  job_relay_.on_record(name, stored);
+                  services_.jobs->on_record(name, stored);
+                }});
+  tasks_.spawn("job view", [this](rt::Cx& cx) { return jobs_->run(cx); });
+}
+
 void View::start() {
   const auto mirror = [this](module::Area area, BytesView prefix, auto on_row) {
     mirrors_.emplace_back(*services_.node.store, Span::prefix(area, prefix),

@@ -1,5 +1,6 @@
 // A host's copy of the records, groups and placement rules that its ticket covers. It passes each change to
-// the parts that act on it, so idle daemons cause no work. A node that registers no kind has none.
+// the parts that act on it, so idle daemons cause no work. A node that registers no kind has none, unless it
+// keeps jobs (job_records.h).
 //
 // Thread safety: none; the engine thread.
 #pragma once
@@ -18,6 +19,8 @@ class View {
   View(Services& services, Host& host) : services_(services), host_(host) {}
 
   void on_peer(const mesh::Change& change);
+  // Starts it on a member, and has it serve the records of jobs too.
+  void keep_jobs();
   // Lets other hosts take over its groups at once.
   rt::Task<Result<>> close(rt::Cx& cx);
   module::Counters status() const;
@@ -34,7 +37,9 @@ class View {
   Host& host_;
   module::Lease lease_{*services_.node.store, {kLeaseTtl}};
   bool keeps_lease_ = false;
-  ExitRelay relay_{services_, host_};
+  ExitRelay relay_{services_, &host_};
+  ExitRelay job_relay_{services_, nullptr};
+  std::optional<module::Mirror> jobs_;
   ScopeReaper reaper_{services_};
   std::list<module::Mirror> mirrors_;
   std::map<std::string, Controller> controllers_;

@@ -70,6 +70,7 @@ using WorkflowSteps = coord::Since<4, board::Signal, board::Receive, board::Spaw
 using RunSteps = coord::Since<5, board::Advance, board::Accuse>;
 using SettingSteps = coord::Since<kv::kClusterVersionKeptWork, board::Configure, board::SetSerialSchedule>;
 using EndingSteps = coord::Since<kv::kClusterVersionRunEndings, board::Terminate>;
+using OwnerSteps = coord::Since<module::kClusterVersionOwners, board::Stop, board::OwnInScope>;
 
 std::optional<Bytes> outline_job(BytesView key, BytesView value) {
   if (!key.starts_with(board::row_key(kind_in(key), board::Table::job))) return std::nullopt;
@@ -102,7 +103,7 @@ constexpr coord::StepKind kSteps[] = {
     {.kind = coord::Kind::job_board,
      .rules = coord::kJobBoardRules,
      .versions = coord::versions<board::Request, ReleasedSteps, WorkflowSteps, ManagementSteps, RunSteps,
-                                 SettingSteps, EndingSteps>,
+                                 SettingSteps, EndingSteps, OwnerSteps>,
      .can_linger = coord::is_idle_worker_step,
      .authorize = coord::authorize_dependencies,
      .with_author = coord::job_step_with_author},

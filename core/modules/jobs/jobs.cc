@@ -28,8 +28,10 @@ Error failure_of(const board::JobRef& reference, const board::JobRow& job, size_
   if (job.status == board::Status::cancelled) {
     const std::string caveat =
         job.error.substr(std::min(job.error.find(board::kCaveatMark), job.error.size()));
+    const bool has_cause = job.error.starts_with(fmt::format("{},", board::kCancelledCause));
+    const std::string rest = has_cause ? job.error.substr(board::kCancelledCause.size()) : caveat;
     return {Code::CANCELLED,
-            fmt::format("job {} was cancelled{}", id, job.cancelling ? caveat : ": " + job.error)};
+            fmt::format("job {} was cancelled{}", id, job.cancelling ? rest : ": " + job.error)};
   }
   const std::string attempts = failed > 1 ? fmt::format(" after {} attempts", failed) : "";
   return {code::REMOTE_ERROR, fmt::format("job {} failed{}: {}", id, attempts, job.error)};
@@ -209,7 +211,8 @@ module::Ordered<std::vector<Submitted>> Jobs::submit(const std::string& kind, st
     ASPEN_CHECK(add_headers(operation, options));
     if (!options.active_id.empty() || !options.signal_name.empty())
       return submit_addressed(kind, std::move(operation), options);
-    if (options.owner != nullptr) return submit_owned(*options.owner, kind, std::move(operation));
+    if (options.owner != nullptr)
+      return submit_owned(*options.owner, options.scope, kind, std::move(operation));
     ASPEN_TRY(const auto line, courier(kind));
     return line->submit(std::move(operation), options.headers_optional);
   };

@@ -110,6 +110,8 @@ class Jobs final : public module::Module, public module::Belongings, public modu
   // In management.cc.
   rt::Task<Result<>> retry(rt::Cx& cx, std::string id);
   rt::Task<Result<Cancelled>> terminate(rt::Cx& cx, std::string id, std::string reason);
+  // As board::Stop.
+  rt::Task<Result<Stopping>> stop_job(rt::Cx& cx, std::string id, std::string cause);
   rt::Task<Result<Changed>> pause(rt::Cx& cx, std::string kind);
   rt::Task<Result<Changed>> resume(rt::Cx& cx, std::string kind);
   rt::Task<Result<Count>> purge(rt::Cx& cx, std::string kind, PurgeOptions options);

@@ -20,6 +20,13 @@ rt::Task<Result<Cancelled>> Jobs::terminate(rt::Cx& cx, std::string id, std::str
   co_return Cancelled{outcome.changed};
 }
 
+rt::Task<Result<Stopping>> Jobs::stop_job(rt::Cx& cx, std::string id, std::string cause) {
+  ASPEN_CO_TRY(const board::JobRef job, check_id(id));
+  board::Stop request{job.id, std::string(board::cut_text(cause, board::kCauseBytesMax))};
+  ASPEN_CO_TRY(const board::Outcome outcome, co_await run(cx, job.kind, std::move(request)));
+  co_return Stopping{outcome.first_id == job.id, outcome.changed};
+}
+
 rt::Task<Result<Changed>> Jobs::pause(rt::Cx& cx, std::string kind) {
   ASPEN_CO_TRY(const board::Outcome outcome, co_await run(cx, std::move(kind), board::Pause{true}));
   co_return Changed{outcome.changed};

@@ -13,13 +13,14 @@ Result<board::JobRow> owned_row(const kv::GetReply& got) {
 
 }  // namespace
 
-module::Ordered<board::Outcome> submit_owned(coord::Hold& owner, std::string kind, board::Operation submit) {
-  return [&owner, kind = std::move(kind),
+module::Ordered<board::Outcome> submit_owned(coord::Hold& owner, const board::OwnInScope* scope,
+                                             std::string kind, board::Operation submit) {
+  return [&owner, scope, kind = std::move(kind),
           submit = std::move(submit)](rt::Cx& cx) mutable -> rt::Task<Result<board::Outcome>> {
     board::Batch batch{.atomic = true};
     batch.operations.push_back(std::move(submit));
     std::vector<coord::Step> steps;
-    steps.push_back(board::make_step(kind, board::Own{}));
+    steps.push_back(scope != nullptr ? board::make_step(kind, *scope) : board::make_step(kind, board::Own{}));
     steps.push_back(board::make_step(kind, std::move(batch)));
     ASPEN_CO_TRY(const Bytes bytes, co_await owner.acquire(cx, std::move(steps)));
     ASPEN_CO_TRY(board::Reply reply, codec::decode<board::Reply>(bytes, "job reply"));
@@ -41,7 +42,7 @@ rt::Task<Result<>> OwnedJob::cancel(rt::Cx& cx, module::SystemStore& store) {
   ASPEN_CO_TRY(const board::JobRow job, owned_row(got));
   cancelled_ = true;
   attempt_ = job.attempt;
-  token_ = job.token;
+  token_ = job.status == board::Status::cancelled ? coord::from_sortable(job.result.data) : job.token;
   owner_->drop();
   co_return Result<>();
 }

@@ -9,8 +9,10 @@
 
 namespace aspen::jobs {
 
-// Requires: `submit` is a Submit of one job, and `owner` is unused and outlives the call.
-module::Ordered<board::Outcome> submit_owned(coord::Hold& owner, std::string kind, board::Operation submit);
+// Requires: `submit` is a Submit of one job, and `owner` is unused. It outlives the call, as does `scope`,
+// which is null below cluster version 6.
+module::Ordered<board::Outcome> submit_owned(coord::Hold& owner, const board::OwnInScope* scope,
+                                             std::string kind, board::Operation submit);
 
 class OwnedJob {
  public:

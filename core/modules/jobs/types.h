@@ -20,6 +20,11 @@ inline constexpr const char* kWaitActivity = "workflow_wait";
 // How the note of a running job begins while its large result cannot be stored.
 inline constexpr std::string_view kResultWaitsMark = "its result waits for free space: ";
 
+struct Stopping {
+  bool has_ended = false;
+  bool runs = false;  // it has not ended, or its handler has not returned
+};
+
 struct SubmitOptions {
   int64_t priority = 0;
   std::vector<std::string> tags = {};
@@ -37,6 +42,7 @@ struct SubmitOptions {
   Bytes signal_value = {};
   bool signal_json = false;
   coord::Hold* owner = nullptr;  // see owned.h
+  const board::OwnInScope* scope = nullptr;
 };
 
 struct ListOptions {

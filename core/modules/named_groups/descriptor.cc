@@ -8,6 +8,7 @@
 #include "core/module/wiring.h"
 #include "core/modules/named_groups/backup.h"
 #include "core/modules/named_groups/file_names.h"
+#include "core/modules/named_groups/founders.h"
 #include "core/modules/named_groups/holder.h"
 #include "core/modules/named_groups/kind.h"
 #include "core/modules/named_groups/named_groups.h"
@@ -18,6 +19,7 @@ namespace {
 
 constexpr size_t kJournalSegmentBytes = 1u << 20;
 constexpr DurationNs kAnswerTime = 60 * kSecond;
+constexpr DurationNs kNoteTime = 2 * kSecond;  // a group that has formed needs no member
 
 class NamedGroupsModule final : public NamedGroups {
  public:
@@ -26,7 +28,7 @@ class NamedGroupsModule final : public NamedGroups {
 
   std::vector<net::Subprotocol> subprotocols() override {
     return {{.id = module::kGroupCall,
-             .version_max = Poll::kSince,
+             .version_max = Founding::kSince,
              .on_stream = [this](net::Stream& stream) { responder_.accept(stream); }},
             {.id = module::kGroupLink, .on_stream = [this](net::Stream& stream) { accept_link(stream); }}};
   }
@@ -71,6 +73,10 @@ class NamedGroupsModule final : public NamedGroups {
   Result<> check(const std::string& name, const Bytes& key) const;
   Result<std::unique_ptr<journal::Directory>> open_folder(const std::string& suffix = "");
   rt::Task<Result<>> take_part(rt::Cx& cx, std::string name, GroupKey key, node::GroupSpec spec);
+  // Returns when this node may join the group, or true if it is to found it.
+  rt::Task<Result<bool>> settle_founder(rt::Cx& cx, std::string name, GroupKey key, bool may_found);
+  // Empty if no member answers soon.
+  rt::Task<std::optional<Founder>> note(rt::Cx& cx, Founding request);
   Result<Holder*> holder_of(const std::string& name, const GroupKey& key);
   rt::Task<Result<Bytes>> answer(rt::Cx& cx, module::Caller caller, Bytes bytes);
   Polled own_parts() const;
@@ -156,8 +162,10 @@ rt::Task<Result<>> NamedGroupsModule::take_part(rt::Cx& cx, std::string name, Gr
   }
   ASPEN_CO_CHECK(co_await mesh_.sync(cx));
   if (kept.empty()) {
-    ASPEN_CO_TRY(const bool exists, co_await Holder::find(cx, ground(), name, key, spec.found));
-    spec.found = !exists;
+    ASPEN_CO_TRY(spec.found, co_await settle_founder(cx, name, key, spec.found));
+  } else if (spec.found) {  // its last opening may have been cut short
+    const std::optional<Founder> founder = co_await note(cx, {key.id()});
+    spec.found = founder && founder->lets_found(context_.identity.id());
   }
   ASPEN_CO_TRY(Holder * holder, holder_of(name, key));
   if (kept.empty()) ASPEN_CO_CHECK(co_await lane_->run(cx, write));
@@ -166,7 +174,30 @@ rt::Task<Result<>> NamedGroupsModule::take_part(rt::Cx& cx, std::string name, Gr
   ASPEN_CO_CHECK(co_await holder->groups().open(cx, std::move(spec)));
   // So that a node that opens it next does not found it again. The keeper repeats what fails here.
   if (holder->update_offer()) (void)co_await mesh_.sync(cx);
+  (void)co_await note(cx, {key.id(), Founding::Stage::formed});
   co_return Result<>();
+}
+
+rt::Task<Result<bool>> NamedGroupsModule::settle_founder(rt::Cx& cx, std::string name, GroupKey key,
+                                                         bool may_found) {
+  ASPEN_CO_TRY(const bool is_open, co_await Holder::find(cx, ground(), name, key, may_found));
+  if (is_open) co_return false;
+  ASPEN_CO_TRY(const Founder founder, co_await ask_about_founding(cx, context_, node_, {key.id()}));
+  if (founder.lets_found(context_.identity.id())) co_return true;
+  const std::string remedy =
+      fmt::format("node {} has founded it, so start one of its nodes, or use a new key for a new group",
+                  founder.node.short_string());
+  ASPEN_CO_CHECK(co_await Holder::find(cx, ground(), name, key, false, remedy));
+  co_return false;
+}
+
+rt::Task<std::optional<Founder>> NamedGroupsModule::note(rt::Cx& cx, Founding request) {
+  std::optional<Founder> founder;
+  (void)co_await module::within(cx, kNoteTime, [&](rt::Cx& task) -> rt::Task<Result<>> {
+    ASPEN_CO_TRY(founder, co_await ask_about_founding(task, context_, node_, request));
+    co_return Result<>();
+  });
+  co_return founder;
 }
 
 Result<Holder*> NamedGroupsModule::holder_of(const std::string& name, const GroupKey& key) {
@@ -200,7 +231,10 @@ rt::Task<Result<>> NamedGroupsModule::leave(rt::Cx& cx, uint64_t number) {
   };
   if (opening_.contains(number)) co_return fail(Code::UNAVAILABLE, "the group is being opened");
   Holder* holder = current_.at(number);
+  const bool is_last =
+      holder->holds() && holder->groups().find(number)->driver().core().config().members.size() == 1;
   ASPEN_CO_CHECK(co_await holder->groups().leave(cx, number, erase));
+  if (is_last) (void)co_await note(cx, {holder->key().id(), Founding::Stage::ended});
   co_return holder->update_offer();
 }
 
@@ -219,6 +253,11 @@ rt::Task<Result<Bytes>> NamedGroupsModule::answer(rt::Cx& cx, module::Caller cal
     if (!caller.ticket.is_member())
       co_return fail(Code::PERMISSION_DENIED, "only a member polls named groups");
     co_return codec::encode(own_parts());
+  }
+  if (const Result<Founding> founding = codec::decode<Founding>(bytes, "founding");
+      founding && node_.is_member()) {
+    ASPEN_CO_TRY(const Founder founder, co_await serve_founding(cx, *context_.store, caller.node, *founding));
+    co_return codec::encode(founder);
   }
   ASPEN_CO_TRY(Call call, codec::decode<Call>(bytes, "call about a named group"));
   const auto found = current_.find(call.group);

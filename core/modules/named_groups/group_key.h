@@ -23,6 +23,8 @@ class GroupKey {
   Bytes proof(const NodeId& from, const NodeId& to) const {
     return Bytes(hash_view(hash("aspen/group-proof/1", {hash_view(secret_), from.view(), to.view()})));
   }
+  // Tells the group from all others, without giving the key away.
+  Bytes id() const { return Bytes(hash_view(hash("aspen/group-id/1", {hash_view(secret_)}))); }
   // Compares hashes, so that its time tells nothing about the right proof.
   bool accepts(BytesView given, const NodeId& from, const NodeId& to) const {
     return hash("aspen/compare", {given}) == hash("aspen/compare", {proof(from, to)});

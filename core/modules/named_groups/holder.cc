@@ -84,8 +84,8 @@ fitness::Circle::Ground Holder::circle() {
   return {number_, logs_->writer(), groups_, members};
 }
 
-rt::Task<Result<bool>> Holder::find(rt::Cx& cx, Ground ground, std::string name, GroupKey key,
-                                    bool may_found) {
+rt::Task<Result<bool>> Holder::find(rt::Cx& cx, Ground ground, std::string name, GroupKey key, bool may_found,
+                                    std::string remedy) {
   for (std::string obstacle;;) {
     bool refused = false, silent = false;
     for (const NodeId& node : providers(ground, name)) {
@@ -101,7 +101,7 @@ rt::Task<Result<bool>> Holder::find(rt::Cx& cx, Ground ground, std::string name,
     if (may_found && !silent) co_return false;
     if (const Result<> slept = co_await cx.sleep(kLookPeriod); !slept) {
       co_return fail(slept.error().code, "{}, looking for group {}: {}", slept.error().message, name,
-                     silent ? obstacle : "no node has it open; found it on one");
+                     silent ? obstacle : "no node has it open; " + remedy);
     }
   }
 }

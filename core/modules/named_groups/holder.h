@@ -32,9 +32,10 @@ class Holder final : private node::MemberAccess {
   // Asks the nodes that offer the name whether they hold the group, until one proves the key. False: with
   // `may_found`, none holds it. Errors: PERMISSION_DENIED if those that do have another key; the task's.
   static rt::Task<Result<bool>> find(rt::Cx& cx, Ground ground, std::string name, GroupKey key,
-                                     bool may_found);
+                                     bool may_found, std::string remedy = "found it on one");
 
   node::Groups& groups() { return groups_; }
+  const GroupKey& key() const { return key_; }
   bool holds();
   fitness::Circle::Ground circle();
   // Makes the mesh's record say whether it does.

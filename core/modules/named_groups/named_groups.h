@@ -1,6 +1,7 @@
 // Programs' Raft groups that any node founds, finds and joins by a name and a shared key.
 //
-// The nodes that hold a group offer its name in the mesh, so it needs neither the store nor a permission.
+// The nodes that hold a group offer its name in the mesh, so it needs no permission, and the store only
+// to agree on its founder (founders.h).
 // Every stream and call of a group begins with a proof of the key (group_key.h).
 //
 // A member keeps these groups in its directory, and a client beside its key file, which gives it the lasting

@@ -1,6 +1,7 @@
 // Groups by name and key, on real nodes.
 #include "core/modules/named_groups/named_groups.h"
 
+#include <future>
 #include <list>
 
 #include "core/modules/monitor/monitor.h"
@@ -102,6 +103,40 @@ TEST_F(NamedGroupTest, ARemovedMemberIsDroppedOnceItHasStopped) {
     co_return groups.groups_of(kNumber)->status(kNumber)->config.members.size();
   };
   EXPECT_TRUE(eventually([&] { return leader.with<named_groups::NamedGroups, size_t>(count) == 2U; }));
+}
+
+TEST_F(NamedGroupTest, NodesThatAllMayFoundItFormOneInAnyOrder) {
+  TestNode first = client("first"), second = client("second");
+  std::vector<std::future<Result<>>> openings;
+  for (TestNode* one : {&first, &second}) {
+    const auto opened = std::make_shared<std::promise<Result<>>>();
+    openings.push_back(opened->get_future());
+    one->node->open_group({kNumber, programs_.emplace_back().queue, true, 4, kName, kKey}, 3 * kCallTimeout,
+                          [opened](Result<> result) { opened->set_value(std::move(result)); });
+  }
+  for (auto& opening : openings) ASSERT_TRUE(opening.get());
+  EXPECT_EQ(propose(first, "a"), "a");
+  EXPECT_EQ(propose(second, "b"), "ab");
+
+  for (TestNode* one : {&first, &second}) one->close();
+  TestNode late = client("late");
+  const Result<> alone = open_group(late, true, kKey, kSecond);
+  ASSERT_FALSE(alone);
+  EXPECT_EQ(alone.error().code, Code::DEADLINE_EXCEEDED);
+  first = client("first");
+  second = client("second");
+  for (TestNode* one : {&first, &second, &late}) ASSERT_TRUE(open_group(*one, true));
+  EXPECT_EQ(query(late), "ab");
+}
+
+TEST_F(NamedGroupTest, ItCanBeFoundedAgainWhenItsLastNodeHasLeft) {
+  ASSERT_TRUE(open_group(member_, true));
+  EXPECT_EQ(propose(member_, "a"), "a");
+  ASSERT_TRUE(
+      wait_for<void>([&](auto done) { member_.node->leave_group(kNumber, kCallTimeout, std::move(done)); }));
+  TestNode other = client("other");
+  ASSERT_TRUE(open_group(other, true));
+  EXPECT_EQ(propose(other, "b"), "b");
 }
 
 TEST_F(NamedGroupTest, AWrongKeyAndOtherBadInputAreRefused) {

@@ -13,6 +13,7 @@ inline constexpr size_t kKeyBytesMin = 16;  // a node that is sent a proof can t
 inline constexpr size_t kKeyBytesMax = 1024;
 inline constexpr size_t kGroupsMax = 64;  // that a node opens while it runs; each has two worker threads
 inline constexpr size_t kCallsMax = 256;  // of a node at a time; further ones wait
+inline constexpr size_t kFoundersMax = 16'384;  // groups of a network
 
 inline constexpr codec::Bounds kProofBounds{.max = 32};
 
@@ -73,6 +74,32 @@ struct Polled {
   }
 };
 
-using Frame = std::variant<Call, Answer, Link, Poll, Polled>;
+// To a member (founders.h), which answers with the Founder.
+struct Founding {
+  static constexpr uint64_t kKind = 6;
+  static constexpr uint32_t kSince = 3;  // the subprotocol's version
+  enum class Stage : uint8_t { wanted = 0, formed = 1, ended = 2 };
+  Bytes id;
+  Stage stage = Stage::wanted;
+
+  static void fields(auto& self, auto& field) {
+    field("id", self.id, kProofBounds);
+    field("stage", self.stage, {.max = 2});
+  }
+};
+
+struct Founder {
+  static constexpr uint64_t kKind = 7;
+  NodeId node;
+  bool has_formed = false;
+
+  bool lets_found(const NodeId& self) const { return node == self && !has_formed; }
+  static void fields(auto& self, auto& field) {
+    field("node", self.node);
+    field("has_formed", self.has_formed);
+  }
+};
+
+using Frame = std::variant<Call, Answer, Link, Poll, Polled, Founding, Founder>;
 
 }  // namespace aspen::named_groups

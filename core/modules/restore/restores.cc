@@ -2,10 +2,14 @@
 
 #include <fmt/chrono.h>
 
+#include <nlohmann/json.hpp>
+
+#include "core/backup/new_history.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/base/printable.h"
 #include "core/kv_service/replica.h"
+#include "core/kv_service/router.h"
 #include "core/module/ask.h"
 #include "core/module/peer_table.h"
 #include "core/modules/restore/founding.h"
@@ -231,7 +235,13 @@ rt::Task<Result<>> Restores::name_history(rt::Cx& cx) {
     const Bytes key = module::history_key();
     ASPEN_CO_TRY(const kv::GetReply row, co_await context_.store->get(task, {key}));
     if (row.record) co_return Result<>();
-    const module::History history{.id = module::new_history_id(task.env()), .since = row.revision};
+    // A write would raise the cluster version of a sole member that has never needed it.
+    ASPEN_CO_TRY(const Bytes reply, co_await node_.router().call(task, {.kind = node::RequestKind::status}));
+    nlohmann::json status = nlohmann::json::parse(reply, nullptr, false);
+    if (!status.is_object() || status["cluster_version"] == kv::kClusterVersionFirst) co_return Result<>();
+    const nlohmann::json first = status.value("/members/0/node_id"_json_pointer, nlohmann::json());
+    ASPEN_CO_TRY(const NodeId member, NodeId::parse(first.is_string() ? first.get<std::string>() : ""));
+    const module::History history = node::founded_history(context_.identity.network, member, row.revision);
     ASPEN_CO_CHECK(co_await context_.store->write(
         task, {.compares = {kv::key_absent(key)}, .then = {{.key = key, .value = codec::encode(history)}}}));
     co_return Result<>();

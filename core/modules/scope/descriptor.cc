@@ -11,7 +11,7 @@ constexpr module::Metric kMetrics[] = {
 
 module::Made make_module(const module::Wiring& wiring) {
   return std::make_unique<Scopes>(wiring.context, wiring.get<coord::Client>(), wiring.get<jobs::Jobs>(),
-                                  wiring.get<daemon::Daemons>());
+                                  wiring.get<daemon::Daemons>(), wiring.get<daemon::Fleet>(), wiring.node);
 }
 
 }  // namespace

@@ -1,24 +1,17 @@
 #include "core/modules/scope/scopes.h"
 
-#include <deque>
-
-#include "core/base/assert.h"
 #include "core/base/buggify.h"
 #include "core/kv/limits.h"
-#include "core/module/lease.h"
 #include "core/modules/coord/limits.h"
-#include "core/modules/daemon/placement/edit.h"
-#include "core/modules/fleet/scoped.h"
-#include "core/modules/jobs/jobs.h"
-#include "core/modules/jobs/owned.h"
-#include "core/rt/idle_time.h"
+#include "core/modules/fleet/groups.h"
+#include "core/modules/scope/scope.h"
 
 namespace aspen::scope {
 namespace {
 
 // Beyond so many jobs, each submission looks at two earlier ones and forgets them if they have ended.
 constexpr size_t kUncheckedJobsMax = 64;
-constexpr size_t kDaemonsEndedAtOnce = 64;
+constexpr DurationNs kOldClusterTime = 10 * kSecond;
 
 std::unexpected<Error> lease_ended() {
   return fail(code::FENCED,
@@ -28,69 +21,72 @@ std::unexpected<Error> lease_ended() {
 
 }  // namespace
 
-struct Scopes::Scope {
-  Scope(module::SystemStore& store, DurationNs lease_ttl, std::string own_tag)
-      : ttl(lease_ttl),
-        tag(std::move(own_tag)),
-        lease(store, {lease_ttl, rt::renewal_period(lease_ttl / 4)}) {}
-
-  rt::Task<Result<>> wait_idle(rt::Cx& cx) {
-    while (users > 0) ASPEN_CO_CHECK(co_await idle.wait(cx));
-    co_return Result<>();
-  }
-
-  const DurationNs ttl;
-  const std::string tag;
-  module::Lease lease;  // of its daemons, from the first one on
-  std::optional<rt::Join<>> renewer;
-  kv::LeaseId lease_id = 0;
-  std::deque<jobs::OwnedJob> jobs;
-  std::set<std::string> daemons;
-  size_t users = 0;  // operations in progress
-  bool closed = false;
-  rt::Notify idle;
-};
-
-class Scopes::Use {
- public:
-  explicit Use(Scope& scope) : scope_(scope) { ++scope_.users; }
-  ~Use() {
-    if (--scope_.users == 0) scope_.idle.notify_all();
-  }
-  Use(const Use&) = delete;
-  Use& operator=(const Use&) = delete;
-
- private:
-  Scope& scope_;
-};
+rt::Task<Result<>> Scopes::start(rt::Cx& /*cx*/) {
+  keeper_.start();
+  co_return Result<>();
+}
 
 rt::Task<Result<>> Scopes::stop(rt::Cx& cx) {
+  keeper_.stop();
   tasks_.cancel();
   const auto scopes = std::exchange(scopes_, {});
   for (const auto& [id, scope] : scopes) std::ignore = co_await let_go(cx, *scope);
   co_return Result<>();
 }
 
-rt::Task<Result<uint64_t>> Scopes::open(rt::Cx& cx, DurationNs lease) {
-  if (lease == 0) lease = coord::kTtlDefault;
-  if (lease < limits::kLeaseTtlMin || lease > limits::kLeaseTtlMax)
+rt::Task<Result<uint64_t>> Scopes::open(rt::Cx& cx, ScopeOptions options) {
+  if (options.lease == 0) options.lease = coord::kTtlDefault;
+  if (options.lease < limits::kLeaseTtlMin || options.lease > limits::kLeaseTtlMax)
     co_return fail(Code::INVALID_ARGUMENT, "the scope's lease is {} ms; it must be 100 ms to 365 days",
-                   lease / kMillisecond);
+                   options.lease / kMillisecond);
+  co_return add(cx, options, nullptr);
+}
+
+rt::Task<Result<uint64_t>> Scopes::open_inner(rt::Cx& cx, uint64_t id, ScopeOptions options) {
+  ASPEN_CO_TRY(const std::shared_ptr<Scope> outer, find_open(id));
+  if (outer->depth == module::kScopeDepthMax)
+    co_return fail(Code::LIMIT_EXCEEDED, "scopes nest at most {} deep", module::kScopeDepthMax);
+  options.lease = outer->ttl;
+  co_return add(cx, options, outer);
+}
+
+Result<uint64_t> Scopes::add(rt::Cx& cx, const ScopeOptions& options, const std::shared_ptr<Scope>& outer) {
+  if (!options.name.empty()) ASPEN_CHECK(module::check_name("scope name", options.name));
+  if (options.deadline < 0 || options.deadline > limits::kLeaseTtlMax)
+    return fail(Code::INVALID_ARGUMENT, "the scope's deadline must be within 365 days from now");
   if (scopes_.size() >= kScopesMax)
-    co_return fail(Code::LIMIT_EXCEEDED, "this node has {} scopes; close some", kScopesMax);
-  std::string tag = fmt::format("{}{:016x}", daemon::kScopeTag, cx.env().random_u64());
-  scopes_[++last_id_] = std::make_shared<Scope>(*context_.store, lease, std::move(tag));
-  co_return last_id_;
+    return fail(Code::LIMIT_EXCEEDED, "this node has {} scopes; close some", kScopesMax);
+  // Only the lease ends the work of a dead owner, so a long one would outlast the deadline.
+  const DurationNs ttl_max = options.deadline != 0 ? std::max(options.deadline, coord::kTtlDefault) : kNever;
+  const auto scope = std::make_shared<Scope>(*context_.store, std::min(options.lease, ttl_max));
+  const std::string id = fmt::format("{:016x}", cx.env().random_u64());
+  scope->label = "the scope " + (options.name.empty() ? id.substr(0, 8) : fmt::format("{:?}", options.name));
+  scope->own = {
+      outer ? outer->own.path + '/' + id : id,
+      std::string(jobs::board::cut_text(scope->label, jobs::board::kCauseBytesMax / 2)) + " has ended"};
+  if (options.deadline != 0) scope->deadline = cx.after(options.deadline);
+  if (outer) {
+    scope->depth = outer->depth + 1;
+    if (!ASPEN_MUTANT("scope-outlasts-outer")) scope->deadline = std::min(scope->deadline, outer->deadline);
+    std::erase_if(outer->inner, [](const auto& one) { return one->has_let_go; });
+    if (!ASPEN_MUTANT("scope-outlasts-outer")) outer->inner.push_back(scope);
+    outer->has_had_inner = true;
+    watch(outer);
+  }
+  if (options.deadline != 0) watch(scope);
+  scopes_[++last_id_] = scope;
+  return last_id_;
 }
 
 Result<std::shared_ptr<Scopes::Scope>> Scopes::find_open(uint64_t id) const {
   const auto found = scopes_.find(id);
+  if (found != scopes_.end() && found->second->deadline <= context_.executor.now())
+    return fail(Code::DEADLINE_EXCEEDED, "the deadline of {} has passed", found->second->label);
+  if (found != scopes_.end() && found->second->is_fenced) return lease_ended();
   if (found == scopes_.end() || found->second->closed)
     return fail(Code::INVALID_ARGUMENT, "the scope is closed; open a new one");
   const Scope& scope = *found->second;
-  if ((!scope.jobs.empty() && scope.jobs.back().lost()) ||
-      (scope.lease_id != 0 && scope.lease.id() != scope.lease_id))
-    return lease_ended();
+  if (scope.has_lost_lease()) return lease_ended();
   if (scope.jobs.size() + scope.daemons.size() + scope.users >= kItemsMax)
     return fail(Code::LIMIT_EXCEEDED, "the scope has {} jobs and daemons; use several scopes", kItemsMax);
   return found->second;
@@ -122,22 +118,24 @@ rt::Task<Result<jobs::Submitted>> Scopes::submit(rt::Cx& cx, uint64_t id, std::s
   ASPEN_CO_TRY(const std::shared_ptr<Scope> scope, find_open(id));
   const Use use(*scope);
   ASPEN_CO_CHECK(client_.check(coord::Kind::job_board, jobs::board::object_name(kind)));
-  ASPEN_CO_TRY(std::unique_ptr<coord::Hold> owner, co_await client_.hold(cx, scope->ttl));
-  options.owner = owner.get();
-  std::vector<Bytes> payloads;
-  payloads.push_back(std::move(payload));
-  auto sent = jobs_.submit(kind, std::move(payloads), json, options);
-  ASPEN_CO_TRY(const std::vector<jobs::Submitted> submitted, co_await sent(cx));
-  ASPEN_CO_TRY(jobs::board::JobRef job, jobs::board::JobRef::parse(submitted.at(0).id));
-  scope->jobs.emplace_back(std::move(job), std::move(owner));
-  co_return submitted.at(0);
+  // Below cluster version 6, the job is cancelled in no order and without a cause.
+  for (bool is_old = cx.now() < old_until_, has_asked = false;; is_old = has_asked = true) {
+    ASPEN_CO_TRY(std::unique_ptr<coord::Hold> owner, co_await client_.hold(cx, scope->ttl));
+    options.owner = owner.get();
+    options.scope = is_old ? nullptr : &scope->own;
+    auto sent = jobs_.submit(kind, std::vector<Bytes>(1, payload), json, options);
+    const Result<std::vector<jobs::Submitted>> submitted = co_await sent(cx);
+    const Code refusal = submitted ? Code() : submitted.error().code;
+    if (!is_old && (refusal == Code::UNSUPPORTED || refusal == Code::INVALID_ARGUMENT)) continue;
+    ASPEN_CO_CHECK(submitted);
+    if (has_asked) old_until_ = cx.after(kOldClusterTime);
+    ASPEN_CO_TRY(jobs::board::JobRef job, jobs::board::JobRef::parse(submitted->at(0).id));
+    scope->jobs.emplace_back(std::move(job), std::move(owner));
+    co_return submitted->at(0);
+  }
 }
 
-rt::Task<Result<>> Scopes::spawn_with(rt::Cx& cx, uint64_t id, std::string kind, std::string name,
-                                      daemon::SpawnOptions options) {
-  ASPEN_CO_TRY(const std::shared_ptr<Scope> scope, find_open(id));
-  const Use use(*scope);
-  ASPEN_CO_CHECK(daemon::check_daemon(context_.identity.membership, name));
+rt::Task<Result<kv::LeaseId>> Scopes::lease_of(rt::Cx& cx, std::shared_ptr<Scope> scope) {
   if (!scope->renewer) {
     scope->renewer =
         context_.background.spawn("scope lease", [scope](rt::Cx& task) { return scope->lease.keep(task); });
@@ -146,14 +144,24 @@ rt::Task<Result<>> Scopes::spawn_with(rt::Cx& cx, uint64_t id, std::string kind,
     ASPEN_CO_TRY(const kv::LeaseId granted, co_await scope->lease.get(cx));
     if (scope->lease_id == 0) scope->lease_id = granted;
   }
+  co_return scope->lease_id;
+}
+
+rt::Task<Result<>> Scopes::spawn_with(rt::Cx& cx, uint64_t id, std::string kind, std::string name,
+                                      daemon::SpawnOptions options) {
+  ASPEN_CO_TRY(const std::shared_ptr<Scope> scope, find_open(id));
+  const Use use(*scope);
+  ASPEN_CO_CHECK(daemon::check_daemon(context_.identity.membership, name));
+  ASPEN_CO_TRY(const kv::LeaseId lease, co_await lease_of(cx, scope));
+  const daemon::Scoped owned{name, scope->tag()};
   daemon::Edit mark;
-  mark.put(daemon::scope_mark_key(name, scope->tag), {}, scope->lease_id);
+  owned.claim(mark, lease);
   const Result<uint64_t> marked = co_await mark.commit(cx, *context_.store);
   if (!marked && marked.error().code == Code::NOT_FOUND) co_return lease_ended();
   ASPEN_CO_CHECK(marked);
-  scope->daemons.insert(name);
+  scope->daemons.insert(owned);
   std::vector<std::string>& tags = options.policy.placement.tags;
-  tags.insert(tags.begin(), scope->tag);
+  tags.insert(tags.begin(), owned.tag);
   ASPEN_CO_CHECK(co_await daemons_.spawn_with(cx, std::move(kind), std::move(name), std::move(options)));
   co_return Result<>();
 }
@@ -174,65 +182,50 @@ rt::Task<Result<>> Scopes::spawn_flat(rt::Cx& cx, uint64_t id, std::string kind,
        wait});
 }
 
-rt::Task<Result<>> Scopes::end_daemons(rt::Cx& cx, Scope& scope) {
-  std::set<std::string> waiting = scope.daemons;
-  Result<> outcome;
-  const auto work = [&](rt::Cx& task) -> rt::Task<Result<>> {
-    while (!waiting.empty() && outcome) {
-      const std::string name = waiting.extract(waiting.begin()).value();
-      const Result<> ended = co_await daemon::end_scoped(task, daemons_.services(), name, scope.tag);
-      if (ended) scope.daemons.erase(name);
-      if (!ended) outcome = ended;
-    }
-    co_return Result<>();
-  };
-  rt::Region region(cx);
-  for (size_t left = std::min(waiting.size(), kDaemonsEndedAtOnce); left > 0; --left)
-    region.spawn("scope daemons", [&work](rt::Cx& task) { return work(task); });
-  co_await region.close();
-  if (outcome && !scope.daemons.empty()) ASPEN_CO_CHECK(cx.checkpoint());
-  co_return outcome;
-}
-
-// Jobs first, because their compensations may need the daemons.
-rt::Task<Result<>> Scopes::finish(rt::Cx& cx, uint64_t id) {
-  if (!scopes_.contains(id)) co_return Result<>();
-  const std::shared_ptr<Scope> scope = scopes_.at(id);
-  scope->closed = true;
-  ASPEN_CO_CHECK(co_await scope->wait_idle(cx));
+rt::Task<Result<daemon::GroupInfo>> Scopes::create(rt::Cx& cx, uint64_t id, daemon::Group group,
+                                                   std::string parent, uint64_t parent_life) {
+  ASPEN_CO_TRY(const std::shared_ptr<Scope> scope, find_open(id));
   const Use use(*scope);
-  for (jobs::OwnedJob& job : scope->jobs) ASPEN_CO_CHECK(co_await job.cancel(cx, *context_.store));
-  for (; !scope->jobs.empty(); scope->jobs.pop_front()) {
-    const Result<> ended = co_await scope->jobs.front().wait(cx, *context_.store);
-    if (ended) continue;
-    co_return std::unexpected(Error(
-        ended.error().code, Applied::MAYBE,
-        fmt::format("{}, waiting for the cancelled job {} to end: its handler has to return, and a workflow "
-                    "needs a worker for its compensations",
-                    ended.error().message, scope->jobs.front().id())));
-  }
-  ASPEN_CO_CHECK(co_await end_daemons(cx, *scope));
-  ASPEN_TEST_ASSERT(scope->jobs.empty() && scope->daemons.empty());
-  std::ignore = co_await let_go(cx, *scope);
-  co_return Result<>();
+  ASPEN_CO_CHECK(daemon::check_daemon(context_.identity.membership, group.name));
+  ASPEN_CO_TRY(const kv::LeaseId lease, co_await lease_of(cx, scope));
+  const daemon::Scoped owned{group.name, scope->tag(), true};
+  scope->daemons.insert(owned);
+  group.on_creation = [&owned, lease](daemon::Edit& edit) { owned.claim(edit, lease); };
+  Result<daemon::GroupInfo> made =
+      co_await fleet_.create(cx, std::move(group), std::move(parent), parent_life);
+  if (!made && scope->has_lost_lease()) co_return lease_ended();
+  co_return made;
 }
 
-void Scopes::close(uint64_t id) {
-  const auto entry = scopes_.extract(id);
-  if (!entry) return;
-  entry.mapped()->closed = true;
-  tasks_.spawn("scope close", [scope = entry.mapped()](rt::Cx& cx) -> rt::Task<Result<>> {
-    std::ignore = co_await scope->wait_idle(cx);  // when the node closes, all operations have ended
-    co_return co_await let_go(cx, *scope);
-  });
+rt::Task<Result<daemon::GroupInfo>> Scopes::supervise(rt::Cx& cx, uint64_t id, std::string name,
+                                                      std::vector<std::string> children,
+                                                      std::vector<std::string> kinds,
+                                                      daemon::SupervisorOptions options) {
+  ASPEN_CO_TRY(daemon::GroupSpec spec, daemon::supervisor_spec(children, kinds, options));
+  co_return co_await create(cx, id, {std::move(name), std::move(spec)});
 }
 
-// The cluster does the rest, as after a crash.
-rt::Task<Result<>> Scopes::let_go(rt::Cx& cx, Scope& scope) {
-  scope.jobs.clear();
-  if (!scope.renewer) co_return Result<>();
-  std::exchange(scope.renewer, std::nullopt)->cancel({rt::CancelKind::user, "the scope is closed"});
-  co_return co_await scope.lease.revoke(cx);
+rt::Task<Result<daemon::GroupInfo>> Scopes::replica_group(rt::Cx& cx, uint64_t id, std::string kind,
+                                                          std::string name, uint32_t size,
+                                                          daemon::GroupOptions options) {
+  ASPEN_CO_TRY(daemon::Group group,
+               daemon::sized_group(daemon::GroupKind::replica, kind, name, size, options));
+  co_return co_await create(cx, id, std::move(group));
+}
+
+rt::Task<Result<daemon::GroupInfo>> Scopes::standby_group(rt::Cx& cx, uint64_t id, std::string kind,
+                                                          std::string name, uint32_t size,
+                                                          daemon::GroupOptions options) {
+  ASPEN_CO_TRY(daemon::Group group,
+               daemon::sized_group(daemon::GroupKind::standby, kind, name, size, options));
+  co_return co_await create(cx, id, std::move(group));
+}
+
+rt::Task<Result<daemon::GroupInfo>> Scopes::fork_group(rt::Cx& cx, uint64_t id, std::string parent,
+                                                       std::string name, uint32_t size,
+                                                       daemon::GroupOptions options) {
+  ASPEN_CO_TRY(daemon::Group group, daemon::sized_group(daemon::GroupKind::fork, "", name, size, options));
+  co_return co_await create(cx, id, std::move(group), std::move(parent), options.parent_life);
 }
 
 }  // namespace aspen::scope

@@ -20,7 +20,7 @@ class ScopeTest : public node::ClusterTest {
     return DaemonNode(open(options(node::Mode::client, "", ticket)));
   }
   static uint64_t open_scope(DaemonNode& owner) {
-    return owner.with<Scopes, uint64_t>([](Scopes& all, rt::Cx& cx) { return all.open(cx, 0); }).value();
+    return owner.with<Scopes, uint64_t>([](Scopes& all, rt::Cx& cx) { return all.open(cx, {}); }).value();
   }
   static std::string submit(DaemonNode& owner, uint64_t scope, const std::string& kind) {
     const auto job = owner.with<Scopes, jobs::Submitted>(

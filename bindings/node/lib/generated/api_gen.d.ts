@@ -1544,13 +1544,15 @@ export interface DaemonMember {
   name: string;
   /** empty unless it has one */
   host: string;
-  /** a daemon's phase, `stopped`, `standby` or `supervisor` */
+  /** a daemon's phase, `stopped`, `standby`, `supervisor`, or `waiting` for a worker */
   phase: string;
   /** in a standby group: events that this copy has processed */
   position: bigint;
   exits: bigint;
   /** its reason and message */
   lastExit: string;
+  /** of a child that is a job: the id of its latest one */
+  job: string;
 }
 
 /** One exit of a daemon. */
@@ -1576,15 +1578,16 @@ export interface HostInfo {
 /** Creates a supervisor, which starts the daemons NAME/CHILD in order and restarts them when they exit. A
  * daemon's setting is shutdown_ns=N. A child with an empty kind and the setting strategy=NAME is a nested
  * supervisor, which also takes restarts_max, period_ns, backoff_ns and backoff_max_ns; its children
- * follow it, named CHILD/OTHER. */
+ * follow it, named CHILD/OTHER. A child whose first setting is job=json or job=bytes is a job, which also
+ * takes attempts_max and attempt_timeout_ns. */
 export function daemonSupervise(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, children: readonly string[], kinds: readonly string[], strategy: string, restartsMax: number, periodNs: number, backoffNs: number, backoffMaxNs: number, restarts: readonly string[], tags: readonly string[], spread: string, isVolatile: boolean, where: readonly string[], settings: readonly string[],
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, children: readonly string[], kinds: readonly string[], strategy: string, restartsMax: number, periodNs: number, backoffNs: number, backoffMaxNs: number, restarts: readonly string[], tags: readonly string[], spread: string, isVolatile: boolean, where: readonly string[], settings: readonly string[], payloads: readonly Uint8Array[],
 ): Promise<DaemonGroup>;
 
 /** Adds children to a running supervisor, and waits until they run. CHILD/OTHER goes to the nested
  * supervisor CHILD. */
 export function daemonSupervisorAdd(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, children: readonly string[], kinds: readonly string[], restarts: readonly string[], tags: readonly string[], where: readonly string[], settings: readonly string[], life: bigint,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, children: readonly string[], kinds: readonly string[], restarts: readonly string[], tags: readonly string[], where: readonly string[], settings: readonly string[], life: bigint, payloads: readonly Uint8Array[],
 ): Promise<DaemonGroup>;
 
 /** Shuts a supervisor's child down and deletes it, with its state and its own children. */
@@ -1649,7 +1652,8 @@ export function daemonGroupStop(
   node: NodeHandle, tag: number, timeoutNs: number, name: string, life: bigint,
 ): Promise<void>;
 
-/** Links two daemons: when one exits for any reason but `normal`, so does the other. */
+/** Links two daemons: when one exits for any reason but `normal`, so does the other. JOB_ID.job names a
+ * job. */
 export function daemonLink(
   node: NodeHandle, tag: number, timeoutNs: number, name: string, other: string, trap: boolean, life: bigint, otherLife: bigint,
 ): Promise<void>;
@@ -3738,9 +3742,20 @@ export interface ScopeJob {
   id: string;
 }
 
+/** A supervisor or a group that was made in a scope. */
+export interface ScopeGroup {
+  /** as in aspen_daemon_group_t */
+  life: bigint;
+}
+
 /** Opens a scope. */
 export function scopeOpen(
-  node: NodeHandle, tag: number, timeoutNs: number, leaseNs: number,
+  node: NodeHandle, tag: number, timeoutNs: number, leaseNs: number, name: string, deadlineNs: number,
+): Promise<ScopeHandle>;
+
+/** Opens a scope that ends before this one. */
+export function scopeOpenInner(
+  scope: ScopeHandle, tag: number, timeoutNs: number, leaseNs: number, name: string, deadlineNs: number,
 ): Promise<ScopeHandle>;
 
 /** Submits a job that is cancelled when the scope ends. It takes no `dedup_id`, and needs cluster version
@@ -3754,7 +3769,28 @@ export function scopeSpawn(
   scope: ScopeHandle, tag: number, timeoutNs: number, kind: string, name: string, on: string, isVolatile: boolean, mailbox: number, rejectWhenFull: boolean, restartOnError: boolean, attemptsMax: number, checkpointIntervalNs: number, snapshot: readonly Uint8Array[], parent: string, tags: readonly string[], spread: string, where: string, wait: boolean,
 ): Promise<void>;
 
-/** Cancels the scope's jobs and waits for their handlers, and then shuts down and deletes its daemons. */
+/** As aspen_daemon_supervise, but it is stopped when the scope ends. */
+export function scopeSupervise(
+  scope: ScopeHandle, tag: number, timeoutNs: number, name: string, children: readonly string[], kinds: readonly string[], strategy: string, restartsMax: number, periodNs: number, backoffNs: number, backoffMaxNs: number, restarts: readonly string[], tags: readonly string[], spread: string, isVolatile: boolean, where: readonly string[], settings: readonly string[], payloads: readonly Uint8Array[],
+): Promise<ScopeGroup>;
+
+/** As aspen_daemon_replica_group, but it is stopped when the scope ends. */
+export function scopeReplicaGroup(
+  scope: ScopeHandle, tag: number, timeoutNs: number, kind: string, name: string, size: number, tags: readonly string[], spread: string, isVolatile: boolean, where: string,
+): Promise<ScopeGroup>;
+
+/** As aspen_daemon_standby_group, but it is stopped when the scope ends. */
+export function scopeStandbyGroup(
+  scope: ScopeHandle, tag: number, timeoutNs: number, kind: string, name: string, size: number, tags: readonly string[], spread: string, isVolatile: boolean, where: string,
+): Promise<ScopeGroup>;
+
+/** As aspen_daemon_fork_group, but it is stopped when the scope ends. */
+export function scopeForkGroup(
+  scope: ScopeHandle, tag: number, timeoutNs: number, parent: string, name: string, size: number, tags: readonly string[], spread: string, isVolatile: boolean, where: string,
+): Promise<ScopeGroup>;
+
+/** Ends its inner scopes, cancels its jobs and waits for their handlers, and then stops its daemons and
+ * groups. */
 export function scopeFinish(
   scope: ScopeHandle, tag: number, timeoutNs: number,
 ): Promise<void>;

@@ -1090,7 +1090,7 @@ function readDaemonGroupList(flat) {
 /** @param {unknown[]} flat */
 function readDaemonMemberList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 6) {
+  for (let at = 0; at < flat.length; at += 7) {
     records.push({
       name: flat[at + 0],
       host: flat[at + 1],
@@ -1098,6 +1098,7 @@ function readDaemonMemberList(flat) {
       position: flat[at + 3],
       exits: flat[at + 4],
       lastExit: flat[at + 5],
+      job: flat[at + 6],
     });
   }
   return records;
@@ -2589,11 +2590,31 @@ function readScopeJob(flat) {
   return records[0];
 }
 
+/** @param {unknown[]} flat */
+function readScopeGroup(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 1) {
+    records.push({
+      life: flat[at + 0],
+    });
+  }
+  return records[0];
+}
+
 exports.scopeClose = native.scopeClose;
 exports.scopeOpen = native.scopeOpen;
+exports.scopeOpenInner = native.scopeOpenInner;
 /** @param {unknown[]} args */
 exports.scopeSubmit = (...args) => native.scopeSubmit(...args).then(readScopeJob);
 exports.scopeSpawn = native.scopeSpawn;
+/** @param {unknown[]} args */
+exports.scopeSupervise = (...args) => native.scopeSupervise(...args).then(readScopeGroup);
+/** @param {unknown[]} args */
+exports.scopeReplicaGroup = (...args) => native.scopeReplicaGroup(...args).then(readScopeGroup);
+/** @param {unknown[]} args */
+exports.scopeStandbyGroup = (...args) => native.scopeStandbyGroup(...args).then(readScopeGroup);
+/** @param {unknown[]} args */
+exports.scopeForkGroup = (...args) => native.scopeForkGroup(...args).then(readScopeGroup);
 exports.scopeFinish = native.scopeFinish;
 
 /** @param {unknown[]} flat */

@@ -28,6 +28,7 @@ const toDaemonMember = (row) => ({
   position: row.position,
   exits: Number(row.exits),
   lastExit: row.lastExit,
+  job: row.job,
 });
 exports.toDaemonMember = toDaemonMember;
 
@@ -210,9 +211,9 @@ exports.rpcCallOptions = ({ headers, routing = 'round_robin', key = '', provider
  * @param {readonly string[]} children
  * @param {readonly string[]} kinds
  * @param {CallOptions & { strategy?: string | undefined, restartsMax?: number | undefined, periodMs?: number | undefined, backoffMs?: number | undefined, backoffMaxMs?: number | undefined, spread?: string | undefined, volatile?: boolean | undefined }} [options]
- * @param {{ restarts?: readonly string[] | undefined, tags?: readonly string[] | undefined, where?: readonly string[] | undefined, settings?: readonly string[] | undefined, others?: string[] }} [internal]
+ * @param {{ restarts?: readonly string[] | undefined, tags?: readonly string[] | undefined, where?: readonly string[] | undefined, settings?: readonly string[] | undefined, payloads?: readonly Uint8Array[] | undefined, others?: string[] }} [internal]
  */
-exports.daemonSupervise = (handle, name, children, kinds, options, { restarts = [], tags = [], where = [], settings = [], others = [] } = {}) => {
+exports.daemonSupervise = (handle, name, children, kinds, options, { restarts = [], tags = [], where = [], settings = [], payloads = [], others = [] } = {}) => {
   const { strategy = '', restartsMax, periodMs, backoffMs, backoffMaxMs, spread = '', volatile = false, timeoutMs, signal } =
     knownOptions(options, 'strategy', 'restartsMax', 'periodMs', 'backoffMs', 'backoffMaxMs', 'spread', 'volatile', ...others);
   return invoke(api.daemonSupervise, handle, { timeoutMs, signal },
@@ -230,6 +231,7 @@ exports.daemonSupervise = (handle, name, children, kinds, options, { restarts = 
     volatile,
     where,
     settings,
+    payloads,
   );
 };
 
@@ -239,9 +241,9 @@ exports.daemonSupervise = (handle, name, children, kinds, options, { restarts = 
  * @param {readonly string[]} children
  * @param {readonly string[]} kinds
  * @param {CallOptions} [options]
- * @param {{ restarts?: readonly string[] | undefined, tags?: readonly string[] | undefined, where?: readonly string[] | undefined, settings?: readonly string[] | undefined, life?: bigint | undefined }} [internal]
+ * @param {{ restarts?: readonly string[] | undefined, tags?: readonly string[] | undefined, where?: readonly string[] | undefined, settings?: readonly string[] | undefined, life?: bigint | undefined, payloads?: readonly Uint8Array[] | undefined }} [internal]
  */
-exports.daemonSupervisorAdd = (handle, name, children, kinds, options, { restarts = [], tags = [], where = [], settings = [], life = 0n } = {}) => {
+exports.daemonSupervisorAdd = (handle, name, children, kinds, options, { restarts = [], tags = [], where = [], settings = [], life = 0n, payloads = [] } = {}) => {
   return invoke(api.daemonSupervisorAdd, handle, options,
     text(name, 'name'),
     values.texts(children, 'children'),
@@ -251,6 +253,7 @@ exports.daemonSupervisorAdd = (handle, name, children, kinds, options, { restart
     where,
     settings,
     life,
+    payloads,
   );
 };
 

@@ -16,13 +16,15 @@ export interface DaemonMember {
   readonly name: string;
   /** A node id, if it has a host. */
   readonly host: string | null;
-  /** A daemon's phase, `stopped`, `standby` or `supervisor`. */
+  /** A daemon's phase, `stopped`, `standby`, `supervisor`, or `waiting` for a worker. */
   readonly phase: string;
   /** In a standby group: events that this copy has processed. */
   readonly position: bigint;
   readonly exits: number;
   /** Its reason and message. */
   readonly lastExit: string;
+  /** Of a child that is a job: the id of its latest one. */
+  readonly job: string;
 }
 
 /** One exit of a daemon. */

@@ -96,7 +96,7 @@ rt::Task<Result<>> serve_jobs(rt::Cx& cx, Round round) {
 // The job is of a kind of its own.
 rt::Task<Result<>> use_scopes(rt::Cx& cx, Round round) {
   auto& scopes = round.get<scope::Scopes>();
-  ASPEN_CO_TRY(const uint64_t scope, co_await scopes.open(cx, 0));
+  ASPEN_CO_TRY(const uint64_t scope, co_await scopes.open(cx, {}));
   ASPEN_CO_CHECK(co_await scopes.submit(cx, scope, round.name, "", false, {}));
   co_return co_await scopes.finish(cx, scope);
 }

@@ -27,6 +27,11 @@ Edit& Edit::erase(Bytes key) {
   return *this;
 }
 
+Edit& Edit::add(kv::Op step) {
+  transaction_.then.push_back(std::move(step));
+  return *this;
+}
+
 Edit& Edit::update(const std::string& name, const Stored& stored) {
   const Bytes key = system_key(Area::daemon_record, name);
   return expect(key, stored.revision).put(key, codec::encode(stored.record));
@@ -46,7 +51,8 @@ Edit& Edit::remove(const std::string& name, Stored stored) {
   transaction_.compares.push_back(
       {.target = kv::Compare::Target::create_revision, .key = key, .number = stored.life});
   if (!stored.exists()) return *this;
-  const Record stopping{.kind = stored.record.kind, .phase = Phase::stopping};
+  Record stopping{.kind = stored.record.kind, .phase = Phase::stopping};
+  if (stored.record.policy.is_job()) stopping.policy.placement.tags.emplace_back(kJobTag);
   return put(key, codec::encode(stopping)).erase(system_key(Area::daemon_owner, name));
 }
 

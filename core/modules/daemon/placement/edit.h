@@ -21,6 +21,7 @@ class Edit {
   Edit& expect(Bytes key, uint64_t revision);
   Edit& put(Bytes key, Bytes value, kv::LeaseId lease = 0);
   Edit& erase(Bytes key);
+  Edit& add(kv::Op step);
   // Writes `stored.record` unless the record has changed since it was read.
   Edit& update(const std::string& name, const Stored& stored);
   // Writes its notes too. Requires: update() or release().

@@ -61,6 +61,9 @@ inline constexpr std::string_view kSignedTag = "aspen-signed";
 // Keeps hosts of earlier releases away from a daemon that follows a log.
 inline constexpr std::string_view kFollowsTag = "needs-aspen-0.4";
 
+// Marks a record that stands for a job (core/modules/fleet/job_records.h). No host has it.
+inline constexpr std::string_view kJobTag = "aspen job";
+
 struct Placement {
   std::vector<std::string> tags = {};  // a host needs all of them
   std::string spread = {};             // KEY: each value of the hosts' tags KEY=VALUE is a failure domain
@@ -113,6 +116,7 @@ struct Policy {
   std::vector<NodeId> standbys = {};  // hosts that keep a warm copy
 
   bool is_signed() const { return std::ranges::count(placement.tags, kSignedTag) > 0; }
+  bool is_job() const { return std::ranges::count(placement.tags, kJobTag) > 0; }
   static void fields(auto& self, auto& field) {
     field("placement", self.placement);
     field("group", self.group, kPolicyName);

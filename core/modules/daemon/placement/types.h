@@ -30,6 +30,7 @@ struct MemberInfo {
   uint64_t position = 0;   // in a standby group
   uint64_t exits = 0;
   std::string last_exit = {};
+  std::string job = {};  // the id of a job child's latest job
 };
 
 struct HostInfo {

@@ -326,7 +326,7 @@ Result<> Board::fail_attempt(JobRow& job, const std::string& error, bool retries
 }
 
 Result<> Board::give_up(JobRow& job) {
-  if (job.cancelling) job.error = "it was cancelled";
+  if (job.cancelling && !(ends_runs() && job.error.starts_with(kCancelledCause))) job.error = kCancelledCause;
   if (job.uncompensated == 0) return end(job, job.cancelling ? Status::cancelled : Status::failed);
   job.compensating = true;
   job.failures = 0;
@@ -380,20 +380,25 @@ Result<> Board::on_dependency_ended(uint64_t id, const std::string& dependency, 
   return store(*job);
 }
 
-Result<Outcome> Board::run(const Cancel& cancel) {
-  ASPEN_TRY(std::optional<JobRow> job, find(cancel.id));
-  if (!job) return Outcome{no_such_job({kind_, cancel.id})};
+Result<Outcome> Board::run(const Cancel& request) {
+  ASPEN_TRY(std::optional<JobRow> job, find(request.id));
+  if (!job) return Outcome{no_such_job({kind_, request.id})};
   if (job->ended() || job->cancelling || job->compensating) return Outcome();
-  job->cancelling = true;
-  const bool runs = job->status == Status::running;
-  if (runs) ASPEN_CHECK(revoke(*job));
-  // A workflow keeps its attempt, so that the step in progress is recorded and can be compensated.
-  if (!runs || !job->workflow) {
-    ASPEN_CHECK(runs ? end_attempt(*job) : leave_lane(*job));
-    ASPEN_CHECK(give_up(*job));
-  }
-  ASPEN_CHECK(store(*job));
+  if (ends_runs() && job->error.starts_with(kCancelledCause)) job->error.clear();  // of before a retry
+  ASPEN_CHECK(cancel(*job));
   return Outcome{.changed = true};
+}
+
+Result<> Board::cancel(JobRow& job) {
+  job.cancelling = true;
+  const bool runs = job.status == Status::running;
+  if (runs) ASPEN_CHECK(revoke(job));
+  // A workflow keeps its attempt, so that the step in progress is recorded and can be compensated.
+  if (!runs || !job.workflow) {
+    ASPEN_CHECK(runs ? end_attempt(job) : leave_lane(job));
+    ASPEN_CHECK(give_up(job));
+  }
+  return store(job);
 }
 
 Result<> Board::fire(uint64_t id) {
@@ -418,7 +423,13 @@ Result<> Board::maintain() {
     ASPEN_TRY(const auto first, peek(state_.timers, Table::timer, 1));
     if (first_time(state_.timers) > object_.now()) break;
     const uint64_t id = from_sortable(BytesView(first[0].key).substr(sizeof(uint64_t)));
-    ASPEN_CHECK(id != 0 ? fire(id) : fire_schedule(first[0].key.substr(2 * sizeof(uint64_t))));
+    const std::string schedule = first[0].key.substr(2 * sizeof(uint64_t));
+    if (!schedule.starts_with(kScopeTimerMark)) {
+      ASPEN_CHECK(id != 0 ? fire(id) : fire_schedule(schedule));
+      continue;
+    }
+    ASPEN_TRY(const ScopedJob scoped, take_scope_timer(first[0]));
+    ASPEN_CHECK(wind_down(scoped));
   }
   ASPEN_CHECK(serve_waiters());
   return purge_due();

@@ -40,7 +40,7 @@ class Board {
 
   // An error undoes the command; a refusal is part of the outcome.
   Result<Outcome> run(const Submit& submit) { return submit.address ? address(submit) : add_jobs(submit, 0); }
-  Result<Outcome> run(const Cancel& cancel);
+  Result<Outcome> run(const Cancel& request);
   // Fires timers, deletes expired jobs and serves waiters, as far as the entry has room.
   Result<> maintain();
 
@@ -57,7 +57,8 @@ class Board {
   Result<Outcome> run(const Finish& finish);
 
   // In owners.cc. disown() is false for other claims.
-  Result<Outcome> own(ClaimId id);
+  Result<Outcome> own(ClaimId id, const OwnInScope* scope);
+  Result<Outcome> run(const Stop& stop);
   Result<bool> disown(const Claim& claim);
 
   // In management.cc.
@@ -122,6 +123,8 @@ class Board {
   Result<> resume(JobRow& job);
   Result<> fail_attempt(JobRow& job, const std::string& error, bool retries, bool backs_off,
                         BytesView trace = {});
+  // Requires: it has not ended, and is not about to.
+  Result<> cancel(JobRow& job);
   // Ends the job as cancelled or failed, unless it has steps to compensate first.
   Result<> give_up(JobRow& job);
   Result<> end(JobRow& job, Status status);
@@ -170,6 +173,11 @@ class Board {
   // In management.cc. Empty if nothing prevents the retry.
   Result<std::string> find_obstacle(const JobRow& job);
   Result<Configure> configured();
+
+  // In owners.cc.
+  Result<> wind_down(const ScopedJob& scoped);
+  Result<> forget_scoped(const ScopedJob& scoped);
+  Result<ScopedJob> take_scope_timer(const kv::KeyRecord& timer);
 
   // In active_ids.cc.
   bool ends_runs() const;

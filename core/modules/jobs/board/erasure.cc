@@ -66,11 +66,15 @@ Result<> Board::erase_jobs() {
 Result<bool> Board::erase() {
   ASPEN_CHECK(erase_schedules());
   ASPEN_CHECK(erase_jobs());
+  const bool has_jobs = std::ranges::any_of(state_.counts, [](uint64_t jobs) { return jobs > 0; });
+  while (!has_jobs && state_.schedules == 0 && state_.timers.size > 0 && has_room()) {
+    ASPEN_TRY(const auto first, peek(state_.timers, Table::timer, 1));
+    ASPEN_TRY(const ScopedJob scoped, take_scope_timer(first[0]));
+    ASPEN_CHECK(forget_scoped(scoped));
+  }
   if (keeps_work()) ASPEN_CHECK(object_.erase(key(Table::configured)));
   ASPEN_CHECK(save());
-  if (state_.schedules > 0 || state_.expiries.size > 0 ||
-      std::ranges::any_of(state_.counts, [](uint64_t jobs) { return jobs > 0; }))
-    return false;
+  if (state_.schedules > 0 || state_.expiries.size > 0 || state_.timers.size > 0 || has_jobs) return false;
   if (object_.claims() > 0 || object_.state().empty()) return true;
   ASPEN_TEST_ASSERT(state_.timers.size == 0 && state_.kept_bytes == 0 && state_.unfinished_bytes == 0);
   object_.state().clear();

@@ -4,6 +4,7 @@
 
 #include "core/module/author.h"
 #include "core/module/headers.h"
+#include "core/module/scope_work.h"
 #include "core/module/steps/step.h"
 #include "core/modules/jobs/board/cron.h"
 #include "core/modules/jobs/board/run_protocol.h"
@@ -145,6 +146,8 @@ struct Finish {
   }
 };
 
+inline constexpr size_t kCauseBytesMax = 512;
+
 struct Cancel {
   static constexpr uint64_t kKind = 7;
   uint64_t id = 0;
@@ -162,6 +165,19 @@ struct Terminate {
   static void fields(auto& self, auto& field) {
     field("id", self.id);
     field("reason", self.reason, kLabelBounds);
+  }
+};
+
+// A Cancel with a cause, which can be repeated to learn how far it is. Its outcome has `first_id` once the
+// job has ended, and is `changed` until the handler has returned too.
+struct Stop {
+  static constexpr uint64_t kKind = 65;
+  uint64_t id = 0;
+  std::string cause = {};
+
+  static void fields(auto& self, auto& field) {
+    field("id", self.id);
+    field("cause", self.cause, {.max = kCauseBytesMax, .text = true});
   }
 };
 
@@ -320,7 +336,7 @@ using Suspension = std::variant<Awaiting, Diverged, Continued, Parked>;
 
 using Operation = std::variant<Submit, Take, Withdraw, Report, Record, Finish, Cancel, SetSchedule,
                                RemoveSchedule, Retry, Pause, Purge, Signal, Receive, Spawn, Advance, Accuse,
-                               Configure, SetSerialSchedule, Terminate>;
+                               Configure, SetSerialSchedule, Terminate, Stop>;
 
 struct Batch {
   static constexpr uint64_t kKind = 10;
@@ -364,7 +380,35 @@ struct Own {
   static void fields(auto& /*self*/, auto& /*field*/) {}
 };
 
-using Request = std::variant<Batch, Open, Own>;
+// The same, but the job ends after the work of the scopes inside its own, and with a cause.
+struct OwnInScope {
+  static constexpr uint64_t kKind = 66;
+  std::string path = {};
+  std::string cause = {};
+
+  static void fields(auto& self, auto& field) {
+    field("path", self.path, {.max = module::kScopePathBytesMax, .text = true});
+    field("cause", self.cause, {.max = kCauseBytesMax, .text = true});
+  }
+};
+
+// The data of such a claim, and then of the timers by which its job is ended.
+struct ScopedJob {
+  static constexpr uint64_t kKind = 67;
+  uint64_t id = 0;
+  OwnInScope scope = {};
+  ClaimId claim = {};
+  WallNs released = 0;
+
+  static void fields(auto& self, auto& field) {
+    field("id", self.id);
+    field("scope", self.scope);
+    field("claim", self.claim);
+    field("released", self.released);
+  }
+};
+
+using Request = std::variant<Batch, Open, Own, OwnInScope>;
 
 struct Delivery {
   Receipt receipt = {};

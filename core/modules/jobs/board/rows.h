@@ -51,6 +51,9 @@ inline constexpr std::string_view kCompensationCause = "; it began because: ";
 // Before the last part of such an error, which names the steps whose effects may remain.
 inline constexpr std::string_view kCaveatMark = "; not compensated: ";
 inline constexpr std::string_view kRevokedCause = "the ticket that submitted it was revoked";
+inline constexpr std::string_view kWorkerLostCause = "its worker ended or lost its lease";
+inline constexpr std::string_view kCancelledCause = "it was cancelled";  // a Stop adds why
+inline constexpr char kScopeTimerMark = '\0';  // in place of a schedule's name, before a claim: ScopedJob
 inline constexpr std::string_view kTerminatedMark = "it was terminated";  // how its error begins
 inline constexpr uint64_t kExtraRowBytes = 128;  // what a row adds to JobRow::extra_bytes, beside its value
 

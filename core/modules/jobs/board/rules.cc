@@ -35,8 +35,8 @@ Result<Bytes> apply_request(Object& object, const Step& step) {
   Reply reply;
   if (const auto* batch = std::get_if<Batch>(&request)) {
     ASPEN_TRY(reply, run_batch(object, board, *batch));
-  } else if (std::holds_alternative<Own>(request)) {
-    ASPEN_TRY(reply.outcomes.emplace_back(), board.own(step.claim));
+  } else if (!std::holds_alternative<Open>(request)) {
+    ASPEN_TRY(reply.outcomes.emplace_back(), board.own(step.claim, std::get_if<OwnInScope>(&request)));
     return codec::encode(reply);
   } else {
     ASPEN_CHECK(board.open(step.claim, std::get<Open>(request)));

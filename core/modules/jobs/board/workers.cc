@@ -61,7 +61,7 @@ Result<> Board::abandon(const Claim& claim) {
     ASPEN_TRY(JobRow job, require(id));
     ASPEN_TEST_ASSERT(job.status == Status::running && job.worker == claim.id);
     ASPEN_CHECK(end_attempt(job));
-    ASPEN_CHECK(fail_attempt(job, "its worker ended or lost its lease", true, false));
+    ASPEN_CHECK(fail_attempt(job, std::string(kWorkerLostCause), true, false));
     ASPEN_CHECK(store(job));
   }
   return {};

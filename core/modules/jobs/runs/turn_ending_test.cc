@@ -82,7 +82,8 @@ TEST_F(EndingTest, ACancelStopsOnlyTheStepsThatHaveAGrace) {
   issue({.name = "stream", .concurrent = true});
   issue({.name = "charge", .compensable = true, .concurrent = true});
   issue({.name = "book", .compensable = true, .concurrent = true, .cancel_grace = 9 * kSecond});
-  EXPECT_EQ(turn(), "run 1, run 2, run 3");
+  EXPECT_EQ(turn(), "run 1");
+  EXPECT_EQ(turn(), "run 2, run 3");  // once their debts are written
   turns_->commitments().interrupt(time_);
   time_ += 5 * kSecond;
   EXPECT_EQ(turn(), "stop 1");

@@ -1,0 +1,52 @@
+// Jobs in supervisors, links and monitors.
+//
+// Such a job is represented by a daemon's record that has kJobTag and no host. So supervisors and relations
+// treat it as a daemon. The store's leader keeps the record and the job alike
+// (core/modules/scope/job_keeper.h).
+//
+//   Record::kind           the job's kind
+//   Record::exit_position  the number of its current job, once that is known
+//   Record::forced         its supervisor has asked it to end
+//
+// A supervisor's child gets a new job at each start. Any other record is named KIND/NUMBER.job, and lasts as
+// long as the job has a link or a monitor.
+#pragma once
+
+#include "core/modules/daemon/storage.h"
+
+namespace aspen::daemon {
+
+inline constexpr std::string_view kJobSuffix = ".job";
+inline constexpr DurationNs kJobShutdownDefault = 5 * kSecond;
+inline constexpr size_t kChildPayloadBytesMax = 64U << 10U;
+inline constexpr size_t kChildPayloadsBytesMax = 512U << 10U;
+
+// Only members write it. The row with the empty name exists once the store has had a job's record.
+inline constexpr module::Area kJobTieArea{48};
+
+inline bool is_adopted_job(const Record& record) {
+  return record.policy.is_job() && record.policy.group.empty();
+}
+
+// A job's id, or a daemon's name.
+inline std::string party_name(std::string name, const Record& record) {
+  if (is_adopted_job(record) && name.ends_with(kJobSuffix)) name.resize(name.size() - kJobSuffix.size());
+  return name;
+}
+
+// What the fleet needs of jobs. Thread safety: none; the engine thread.
+class JobSide {
+ public:
+  virtual ~JobSide() = default;
+  // That this node may submit jobs of that kind.
+  virtual Result<> check_kind(const std::string& kind) const = 0;
+  // A new record for the job. Errors: NOT_FOUND, PERMISSION_DENIED, UNSUPPORTED.
+  virtual rt::Task<Result<Record>> record_for(rt::Cx& cx, std::string id) = 0;
+  // The step that tells a workflow of another's exit.
+  virtual Result<kv::Op> exit_signal(const Stored& watcher, const std::string& name,
+                                     const Exit& exit) const = 0;
+  // From View::keep_jobs() on.
+  virtual void on_record(const std::string& name, const Stored& stored) = 0;
+};
+
+}  // namespace aspen::daemon

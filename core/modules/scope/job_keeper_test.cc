@@ -1,0 +1,94 @@
+#include "core/modules/scope/job_keeper.h"
+
+#include <gmock/gmock.h>
+
+#include "core/modules/daemon/test_node.h"
+#include "core/modules/fleet/tree.h"
+
+namespace aspen::scope {
+namespace {
+
+using daemon::Fleet;
+using testing::HasSubstr;
+
+class JobKeeperTest : public node::ClusterTest {
+ protected:
+  template <typename M, typename T, typename... Parameters>
+  Result<T> call(rt::Task<Result<T>> (M::*method)(rt::Cx&, Parameters...),
+                 std::type_identity_t<Parameters>... arguments) {
+    return member_.with<M, T>([&](M& module, rt::Cx& cx) { return (module.*method)(cx, arguments...); });
+  }
+  std::string submit() {
+    const auto send = [](jobs::Jobs& all, rt::Cx& cx) -> rt::Task<Result<std::string>> {
+      ASPEN_CO_TRY(const auto made, co_await all.submit("k", {""}, false, {})(cx));
+      co_return made.at(0).id;
+    };
+    return member_.with<jobs::Jobs, std::string>(send).value();
+  }
+  jobs::Info info(const std::string& id) { return call(&jobs::Jobs::info, id).value_or(jobs::Info()); }
+  jobs::Request next(uint64_t worker) { return call(&jobs::Jobs::next_requests, worker).value().at(0); }
+  void fail_attempt(uint64_t worker, uint64_t token) {
+    member_.node->post(
+        [=](module::ModuleSet& modules) { modules.get<jobs::Jobs>().fail(worker, token, "boom", false); });
+  }
+
+  daemon::DaemonNode member_{open(options(node::Mode::found, "db"))};
+};
+
+TEST_F(JobKeeperTest, AFailedStageRestartsWithThoseAfterItOnceTheyHaveReturned) {
+  const daemon::SupervisorOptions options{
+      .strategy = "rest_for_one",
+      .settings = {"job=bytes", "job=bytes", "job=bytes shutdown_ns=600000000000"},
+      .payloads = {"a", "b", "c"}};
+  ASSERT_TRUE(call(&Fleet::supervise, "line", {"a", "b", "c"}, {"k", "k", "k"}, options));
+  const uint64_t worker = call(&jobs::Jobs::work, "k", {.concurrency = 9}).value();
+  const std::array first{next(worker), next(worker), next(worker)};
+  EXPECT_EQ(first[0].payload + first[1].payload + first[2].payload, "abc");
+  fail_attempt(worker, first[1].token);
+  EXPECT_EQ(next(worker).token, first[2].token);
+  EXPECT_THAT(info("k/3").error, HasSubstr("its supervisor \"line\" has shut it down"));
+  const auto last_has_exited = [this] { return call(&Fleet::members, "line", 0)->at(2).exits > 0; };
+  for (int i = 0; i < 200; ++i) ASSERT_FALSE(last_has_exited());
+  fail_attempt(worker, first[2].token);
+  EXPECT_EQ(next(worker).payload, "b");
+  EXPECT_EQ(next(worker).payload, "c");
+  EXPECT_EQ(info("k/1").state, "running");
+}
+
+TEST_F(JobKeeperTest, AMonitorIsToldOnceAndALinkNamesItsCause) {
+  member_.host();
+  ASSERT_EQ(member_.spawn(), "ok");
+  const std::string first = submit(), second = submit();
+  EXPECT_EQ(call(&Fleet::link, "k/9.job", first + ".job", false, 0, 0).error().code, Code::NOT_FOUND);
+  ASSERT_TRUE(call(&Fleet::link, first + ".job", second + ".job", false, 0, 0));
+  ASSERT_TRUE(call(&Fleet::monitor, "d", second + ".job", 0, 0));
+  ASSERT_TRUE(call(&jobs::Jobs::cancel, first));
+  ASSERT_TRUE(eventually([&] { return info(second).state == "cancelled"; }));
+  EXPECT_EQ(info(second).error, "it was cancelled, because of its link to k/1: killed: it was cancelled");
+  ASSERT_TRUE(eventually([&] { return call(&daemon::Daemons::list, "")->size() == 1; }));
+  EXPECT_EQ(member_.program->events, 1);
+}
+
+TEST_F(JobKeeperTest, ATicketGetsNoJobThatItCouldNotSubmit) {
+  const std::string ticket = member_.ticket({.allow = crypto::parse_allow({"daemon:"}).value()}).value();
+  daemon::DaemonNode client(open(options(node::Mode::client, "", ticket)));
+  const daemon::SupervisorOptions options{.settings = {"job=bytes"}};
+  const auto supervise = [&](Fleet& fleet, rt::Cx& cx) {
+    return fleet.supervise(cx, "line", {"a"}, {"k"}, options);
+  };
+  EXPECT_EQ((client.with<Fleet, daemon::GroupInfo>(supervise).error().code), Code::PERMISSION_DENIED);
+
+  // As a client that skips its own check.
+  const daemon::Group group{"line", daemon::supervisor_spec({"a"}, {"k"}, options).value()};
+  ASSERT_TRUE(client.with<daemon::Daemons>([&](daemon::Daemons& daemons, rt::Cx& cx) -> rt::Task<Result<>> {
+    daemon::Edit edit;
+    edit.put(group.key(), codec::encode(group.spec)).update("line/a", {group.new_record(0)});
+    ASPEN_CO_CHECK(co_await edit.commit(cx, *daemons.services().node.store));
+    co_return Result<>();
+  }));
+  ASSERT_TRUE(eventually([&] { return call(&Fleet::members, "line", 0)->at(0).exits > 0; }));
+  EXPECT_THAT(call(&jobs::Jobs::list, "k", "", "").value(), testing::IsEmpty());
+}
+
+}  // namespace
+}  // namespace aspen::scope
