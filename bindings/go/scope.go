@@ -22,7 +22,7 @@ type ScopeOptions struct {
 
 // Scope opens a scope. The context applies only to opening it.
 func (n *Node) Scope(ctx context.Context, o ScopeOptions) (*Scope, error) {
-	handle, err := apiScopeOpen(ctx, n, o.Lease)
+	handle, err := apiScopeOpen(ctx, n, o.Lease, "", 0)
 	if err != nil {
 		return nil, err
 	}

@@ -72,7 +72,7 @@ class Scope {
 /** @type {(owner: Owner, options?: aspen.ScopeOptions) => Promise<aspen.Scope>} */
 async function openScope(owner, options) {
   const { leaseMs, ...call } = knownOptions(options, 'leaseMs');
-  return new Scope(owner, await invoke(api.scopeOpen, owner.handle, call, nanoseconds(leaseMs, 'leaseMs')));
+  return new Scope(owner, await invoke(api.scopeOpen, owner.handle, call, nanoseconds(leaseMs, 'leaseMs'), '', 0));
 }
 
 module.exports = { openScope };

@@ -85,5 +85,5 @@ class Scoping(NodeBase):
     @opening
     async def scope(self, *, lease: Duration | None = None) -> Scope:
         """As `aspen.Node.scope`."""
-        submit = partial(_native.scope_open, self._native, to_nanoseconds(lease, "lease"), 0)
+        submit = partial(_native.scope_open, self._native, to_nanoseconds(lease, "lease"), "", 0, 0)
         return Scope(self, await run(Call(submit, _native.take_scope)))

@@ -89,5 +89,5 @@ class Scoping(NodeBase):
 
     def scope(self, *, lease: Duration | None = None) -> Scope:
         """Opens a scope, for a `with` block. What it starts outlives a dead process by `lease`, 10 s by default."""
-        submit = partial(_native.scope_open, self._native, to_nanoseconds(lease, "lease"), 0)
+        submit = partial(_native.scope_open, self._native, to_nanoseconds(lease, "lease"), "", 0, 0)
         return Scope(self, run(Call(submit, _native.take_scope)))
