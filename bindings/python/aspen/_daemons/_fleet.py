@@ -16,6 +16,7 @@ from .._base._lifetime import NodeBase
 from .._base._listing import Listing
 from .._base._reader import Source
 from .._base._values import to_positive
+from .._jobs._job_calls import JobBase, encode
 from ..errors import NotFound
 from ._daemons import Reference
 
@@ -40,11 +41,32 @@ class Child:
 
 
 @dataclass(frozen=True, slots=True)
+class JobChild:
+    """A job for a supervisor to run. Each start submits a new job, whose id is `job` in `members()`."""
+
+    kind: str
+    name: str
+    payload: object = None
+    """Bytes or a JSON value, of up to 64 KiB."""
+    _: KW_ONLY
+    restart: Literal["permanent", "transient", "temporary"] = "transient"
+    """Restart it always, only if it has not succeeded, or never."""
+    tags: Sequence[str] = ()
+    """Only a worker that has all of them runs the job."""
+    attempts_max: int = 1
+    """Failed attempts before the job fails, which is an exit."""
+    attempt_timeout: Duration | None = None
+    """After so long an attempt fails."""
+    shutdown: Duration | None = None
+    """How long a restart waits for the cancelled handler to return; 5 s by default."""
+
+
+@dataclass(frozen=True, slots=True)
 class Supervisor:
     """A supervisor as the child of another. If it gives up, its parent restarts it. The options are `supervise`'s."""
 
     name: str
-    children: Sequence[Child | Supervisor] = ()
+    children: Sequence[Child | JobChild | Supervisor] = ()
     _: KW_ONLY
     strategy: Strategy = "one_for_one"
     restarts_max: int = 5
@@ -62,41 +84,63 @@ class ChildLists(TypedDict):
     tags: list[str]
     where: list[str]
     settings: list[str]
+    payloads: list[bytes]
 
 
 def name_of(daemon: Reference | str) -> str:
     return daemon.name if isinstance(daemon, Reference) else to_name(daemon, "daemon name")
 
 
-def life_of(daemon: Reference | str) -> int:
+def party_of(other: Reference | JobBase | str) -> str:
+    """The name of a daemon or a job in a link or a monitor."""
+    return other._party if isinstance(other, JobBase) else name_of(other)
+
+
+def life_of(daemon: Reference | JobBase | str) -> int:
     return daemon._life if isinstance(daemon, Reference) else 0
 
 
-def _rows(children: Iterable[Child | Supervisor], prefix: str) -> Iterator[tuple[str, ...]]:
-    """The name, kind, restart policy, tags, predicate and settings of the children on all levels."""
+def _job_settings(child: JobChild, is_json: bool) -> str:
+    words = [f"job={'json' if is_json else 'bytes'}", f"attempts_max={to_positive(child.attempts_max, 'attempts_max')}"]
+    times = {key: to_nanoseconds(getattr(child, key), key) for key in ("attempt_timeout", "shutdown")}
+    return " ".join(words + [f"{key}_ns={time}" for key, time in times.items() if time])
+
+
+def _rows(children: Iterable[Child | JobChild | Supervisor], prefix: str) -> Iterator[tuple[tuple[str, ...], bytes]]:
+    """The name, kind, restart policy, tags, predicate and settings of the children on all levels, and the payload."""
     require_list(children, "children")
     for child in children:
-        if not isinstance(child, Child | Supervisor):
-            raise TypeError("children must be a list of aspen.Child(kind, name) and aspen.Supervisor(name, children)")
+        if not isinstance(child, Child | JobChild | Supervisor):
+            raise TypeError(
+                "children must be a list of aspen.Child(kind, name), aspen.JobChild(kind, name, payload) "
+                "and aspen.Supervisor(name, children)"
+            )
         name = prefix + to_name(child.name, "child name")
-        if isinstance(child, Child):
+        if not isinstance(child, Supervisor):
             texts = to_name(child.kind, "kind"), to_name(child.restart, "restart"), " ".join(to_tags(child.tags))
-            shutdown = f"shutdown_ns={to_nanoseconds(child.shutdown, 'shutdown')}" if child.shutdown else ""
-            yield name, *texts, to_name(child.where, "where"), shutdown
+            if isinstance(child, JobChild):
+                payload, is_json = encode(child.payload, "payload")
+                yield (name, *texts, "", _job_settings(child, is_json)), payload
+            else:
+                shutdown = f"shutdown_ns={to_nanoseconds(child.shutdown, 'shutdown')}" if child.shutdown else ""
+                yield (name, *texts, to_name(child.where, "where"), shutdown), b""
             continue
         settings = [
             f"strategy={to_name(child.strategy, 'strategy')}",
             f"restarts_max={to_positive(child.restarts_max, 'restarts_max')}",
             *(f"{key}_ns={to_nanoseconds(getattr(child, key), key)}" for key in ("period", "backoff", "backoff_max")),
         ]
-        yield name, "", "", "", "", " ".join(settings)
+        yield (name, "", "", "", "", " ".join(settings)), b""
         yield from _rows(child.children, f"{name}/")
 
 
-def child_lists(children: Iterable[Child | Supervisor]) -> ChildLists:
+def child_lists(children: Iterable[Child | JobChild | Supervisor]) -> ChildLists:
     rows = list(_rows(children, ""))
-    names, kinds, restarts, tags, where, settings = ([row[column] for row in rows] for column in range(6))
-    return ChildLists(children=names, kinds=kinds, restarts=restarts, tags=tags, where=where, settings=settings)
+    names, kinds, restarts, tags, where, settings = ([row[column] for row, _ in rows] for column in range(6))
+    payloads = [payload for _, payload in rows]
+    return ChildLists(
+        children=names, kinds=kinds, restarts=restarts, tags=tags, where=where, settings=settings, payloads=payloads
+    )
 
 
 def exits(node: NodeBase, name: str, life: int, timeout: Duration | None) -> Call[Source[_api.DaemonExit]]:

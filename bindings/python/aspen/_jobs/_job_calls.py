@@ -92,6 +92,11 @@ class JobBase:
     def __repr__(self) -> str:
         return f"<job {self.id}>"
 
+    @property
+    def _party(self) -> str:
+        """Its name in links and monitors."""
+        return f"{self.id}.job"
+
     def _result(self, timeout: Duration | None, returns: Any) -> Call[Any]:
         read = reply_reader(returns)
         if (attempt := current.get(None)) is not None and attempt._owner is self._node._native:
