@@ -140,6 +140,7 @@ Verdict judge_removal(const Object& object, const module::Departure& departure,
   const Entry& entry = object.entry;
   const Quorum& quorum = object.quorum;
   const NodeId& member = departure.node;
+  if (entry.awaited) return {};  // no member has it yet
   if (entry.restored) return judge_health(object);
   if (entry.durable && may_hold_only_copy(object, member))
     return {Level::lost, "has no replica on the other members"};
