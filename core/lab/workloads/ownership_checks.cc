@@ -146,6 +146,9 @@ rt::Task<Result<>> OwnershipLoad::audit(rt::Cx& cx, Visit at) {
   ASPEN_CO_CHECK(co_await all_jobs_of(cx, at, kOwnedKind));
   ASPEN_CO_TRY(const auto linked, co_await all_jobs_of(cx, at, kLinkedKind));
   for (const jobs::Info& job : linked) {
+    if (linked_.contains(job.id) && job.started_ms != 0 &&
+        (job.finished_ms - job.started_ms) * kMillisecond >= kLinkedTime)
+      world_.violate("links end", job.id + " has outlived its link");
     if (linked_.contains(job.id) && job.state == "cancelled" &&
         !job.error.starts_with("it was cancelled, because of its link"))
       world_.violate("links end", job.id + " says: " + job.error);

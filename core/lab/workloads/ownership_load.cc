@@ -141,7 +141,7 @@ rt::Task<Result<>> OwnershipLoad::add_item(rt::Cx& cx, Visit& at, uint64_t scope
 rt::Task<Result<>> OwnershipLoad::link_jobs(rt::Cx& cx, Visit at) {
   module::ModuleSet& modules = at.engine->modules();
   auto& fleet = modules.get<daemon::Fleet>();
-  const jobs::SubmitOptions options{.attempts_max = 1, .attempt_timeout = 25 * kSecond};
+  const jobs::SubmitOptions options{.attempts_max = 1, .attempt_timeout = kLinkedTime};
   const std::vector<Bytes> payloads{"stays", "stays", "fails"};
   ASPEN_CO_TRY(const auto made,
                co_await modules.get<jobs::Jobs>().submit(kLinkedKind, payloads, false, options)(cx));

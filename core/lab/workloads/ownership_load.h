@@ -66,7 +66,8 @@ class OwnershipLoad final : public Load {
 
 inline constexpr const char* kOwnedKind = "owned";  // of jobs and daemons
 inline constexpr const char* kLinkedKind = "linked";
-inline constexpr const char* kStageKind = "stage";  // its payload ends with " SUPERVISOR STRATEGY INDEX"
+inline constexpr DurationNs kLinkedTime = 40 * kSecond;  // the timeout of those, far beyond the faults
+inline constexpr const char* kStageKind = "stage";       // its payload ends with " SUPERVISOR STRATEGY INDEX"
 inline constexpr const char* kWatcherName = "watcher";
 
 }  // namespace aspen::lab

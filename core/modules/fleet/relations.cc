@@ -163,8 +163,8 @@ void ExitRelay::on_record(const std::string& name, const Stored& stored) {
     for (const Relation& relation : before.mapped()) watchers_.erase({relation.target, name});
   }
   const std::vector<Relation>& relations = stored.record.policy.relations;
-  const bool is_mine =
-      host_ != nullptr ? stored.record.host == services_.id() : stored.record.policy.is_job();
+  const bool is_mine = host_ != nullptr ? stored.record.host == services_.id()
+                                        : stored.record.policy.is_job() && !ASPEN_MUTANT("job-ignores-links");
   if (relations.empty() || !is_alive(stored) || !is_mine) return;
   relations_[name] = relations;
   for (const Relation& relation : relations) watchers_.emplace(relation.target, name);

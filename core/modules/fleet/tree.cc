@@ -3,6 +3,7 @@
 #include <charconv>
 #include <sstream>
 
+#include "core/base/mutant.h"
 #include "core/base/utf8.h"
 
 namespace aspen::daemon {
@@ -182,6 +183,7 @@ Result<GroupSpec> supervisor_spec(const std::vector<std::string>& children,
   spec.tree.emplace().spread = given.spread;
   ASPEN_CHECK(append_children(spec, children, kinds,
                               {given.restarts, given.tags, given.where, given.settings, 0, given.payloads}));
+  if (spec.jobs && ASPEN_MUTANT("job-siblings-spared")) spec.options.strategy = actor::Strategy::one_for_one;
   if (!spec.jobs && std::ranges::none_of(spec.tree->nodes, [](const TreeNode& node) {
         return node.nested || node.shutdown != 0;
       }))
