@@ -10,6 +10,8 @@ constexpr WallNs kLinesBegin = 1'767'225'600 * kSecond;  // 2026
 // A line crosses its range in 34 years. That is 131,072 revisions a second, or 4,096 in a named store.
 constexpr uint64_t kLineSeconds = uint64_t{1} << 30;
 
+constexpr uint64_t kSequenceLeap = uint64_t{1} << 36;  // one write can take a large block
+
 uint64_t lowest_line(const RevisionRange& range, WallNs time) {
   const auto milliseconds = static_cast<uint64_t>(std::max<DurationNs>(time - kLinesBegin, 0) / kMillisecond);
   return range.first + (milliseconds * (range.size / kLineSeconds) / 1000);
@@ -19,7 +21,11 @@ uint64_t lowest_line(const RevisionRange& range, WallNs time) {
 
 uint64_t restored_revision(const RevisionRange& range, uint64_t saved, const module::Gap& gap) {
   const uint64_t least = saved + range.leap;
-  const uint64_t lacking = least - std::min(least, lowest_line(range, gap.begin));
+  // No store keeps up with the default store's line, so that needs no second one. Then tokens also rise when
+  // an older backup is restored after a newer one.
+  const bool stays =
+      range.size == kDefaultStoreRange.size && saved < lowest_line(range, gap.begin) && gap.length() > 0;
+  const uint64_t lacking = stays ? 0 : least - std::min(least, lowest_line(range, gap.begin));
   const uint64_t on_line =
       lowest_line(range, gap.end) + ((lacking + range.leap - 1) / range.leap * range.leap);
   // A clock that is far ahead must not use up the range.
@@ -38,7 +44,7 @@ Result<> begin_history(kv::StateMachine& machine, std::string id, uint64_t saved
   const module::History history{.id = std::move(id),
                                 .parent = old.id,
                                 .first_revision = machine.applied(),
-                                .leapt = old.leapt + machine.applied() - saved,
+                                .leapt = old.leapt + machine.applied() - saved + kSequenceLeap,
                                 .gap = gap};
   return machine.amend(
       {{.transaction = {.then = {{.key = module::history_key(), .value = codec::encode(history)}}},

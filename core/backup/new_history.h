@@ -1,8 +1,9 @@
 // Begins a new history in a store that has been restored.
 //
 // Two restores know nothing of each other, and share only the clock. So the first revision is on a line that
-// rises with the time, faster than a store is written. It is the lowest such line that was a whole leap above
-// the backup. Lease ids, fencing tokens and the ids of jobs and items all follow the revision.
+// rises with the time, faster than a store is written. In a named store it is the lowest such line that was a
+// whole leap above the backup. Lease ids, fencing tokens and the ids of jobs and items all follow the
+// revision.
 #pragma once
 
 #include "core/backup/backup_manifest.h"
@@ -17,9 +18,13 @@ namespace aspen::node {
 struct RevisionRange {
   uint64_t first = 0;
   uint64_t size = 0;
-  uint64_t leap = 0;  // that every restore makes at least
+  uint64_t leap = 0;  // between its lines
 };
 inline constexpr RevisionRange kDefaultStoreRange{0, kNamedRevisionsBegin, kRestoreLeap};
+
+// A restored cluster numbers its new stores from here. A lost one may have had stores of their names, so they
+// begin as if they were restored.
+inline constexpr uint64_t kStoreIdsAfterRestore = uint64_t{1} << 19;
 
 uint64_t restored_revision(const RevisionRange& range, uint64_t saved, const module::Gap& gap);
 

@@ -24,6 +24,15 @@ TEST(NewHistory, ALaterRestoreBeginsAboveAllThatAnEarlierOneHasWritten) {
   }
 }
 
+TEST(NewHistory, AFallbackToAnOlderBackupBeginsAboveTheRestoreOfANewerOne) {
+  const uint64_t first = restored_revision(kDefaultStoreRange, 5000, {kSomeDay, kSomeDay + kSecond});
+  const uint64_t second = restored_revision(kDefaultStoreRange, first + 5000,
+                                            {kSomeDay + (2 * kSecond), kSomeDay + (3 * kSecond)});
+  EXPECT_GT(second, first + 100'000);
+  EXPECT_GT(restored_revision(kDefaultStoreRange, 5000, {kSomeDay, kSomeDay + (4 * kSecond)}),
+            second + 100'000);
+}
+
 TEST(NewHistory, AWrongClockStillGivesALeapWithinTheRange) {
   for (const WallNs now : {WallNs{0}, kSomeDay + (36'500 * kOneDay)}) {
     const uint64_t saved = kNamedRange.first + 7;

@@ -327,6 +327,7 @@ def test_no_way_back_issues_an_id_twice(clusters, tmp_path):
             issue_ids(store)
         histories = [home.json("backup", backup)["history"]]
         last = {name: issue_ids(store) for name, store in stores.items()}
+        late = [issue_ids(node.create_store("late"))]
 
     def check_rise(cluster, *names):
         with aspen.connect(cluster.ticket, timeout=60) as node:
@@ -340,10 +341,12 @@ def test_no_way_back_issues_an_id_twice(clusters, tmp_path):
         restored = clusters()
         restored.add("--restore-from", str(backup), *how)
         check_rise(restored, "", "shop")
+        with aspen.connect(restored.ticket) as node:
+            late.append(issue_ids(node.create_store("late")))
         summary = restored.json("backup", tmp_path / f"backup{number}")
         assert summary["parent_history"] == histories[0]
         histories.append(summary["history"])
-    assert len(set(histories)) == 3
+    assert {len(set(ids)) for ids in (histories, *zip(*late, strict=True))} == {3}
     for _ in range(2):
         home.json("store", "delete", "shop")
         home.json("store", "restore", "shop", "--from", backup)

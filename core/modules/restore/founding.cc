@@ -1,5 +1,6 @@
 #include "core/modules/restore/founding.h"
 
+#include "core/backup/new_history.h"
 #include "core/base/mutant.h"
 #include "core/kv/state_machine.h"
 #include "core/module/steps/step.h"
@@ -68,8 +69,10 @@ class FirstRows {
     ASPEN_TRY(const kv::GetReply history, machine_.get({module::history_key()}, kv::Keyspace::system));
     const module::Gap gap = module::decode_history(history.record.value().value).gap;
     ASPEN_TRY(const kv::GetReply last, machine_.get({stores::entry_key({})}, kv::Keyspace::system));
-    put(stores::entry_key({}),
-        coord::sortable((last.record ? coord::from_sortable(last.record->value) : 0) + store_id_leap(gap)));
+    uint64_t id = last.record ? coord::from_sortable(last.record->value) : 0;
+    if (machine_.cluster_version() >= kv::kClusterVersionHistories)
+      id = std::max(id, node::kStoreIdsAfterRestore);
+    put(stores::entry_key({}), coord::sortable(id + store_id_leap(gap)));
     return for_each(module::Area::blob, [&](const kv::KeyRecord& row) -> Result<> {
       ASPEN_TRY(blob::Entry entry, blob::decode_entry(row.record.value));
       const auto is_running = [&](const blob::Pin& pin) { return pin.expires > gap.begin; };

@@ -29,8 +29,13 @@ Result<> begin_empty(kv::StateMachine& machine, const Entry& entry, raft::Config
   const raft::EntryPtr first =
       std::make_shared<const raft::Entry>(1, 1, raft::EntryKind::command, entry.created, kv::encode(raise));
   ASPEN_CHECK(empty->apply({&first, 1}));
-  return begin_from(machine, *empty,
-                    {node::first_revision_of_store(entry.id), 1, std::move(founders), entry.created});
+  const node::RevisionRange range{node::first_revision_of_store(entry.id), node::kNamedRevisionsApart,
+                                  kStoreRestoreLeap};
+  if (entry.id < node::kStoreIdsAfterRestore)
+    return begin_from(machine, *empty, {range.first, 1, std::move(founders), entry.created});
+  const uint64_t revision = node::restored_revision(range, range.first, {entry.created, entry.created});
+  ASPEN_CHECK(begin_from(machine, *empty, {revision, 1, std::move(founders), entry.created}));
+  return node::begin_history(machine, {}, range.first, {});
 }
 
 // As in a restore, the revision leaps. Otherwise the lost writes' revisions, lease ids and fencing tokens
