@@ -7,7 +7,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace aspen;
   using namespace aspen::daemon;
   const BytesView bytes = as_bytes(data, size);
-  if (!codec::refused_or_canonical<FleetRow>(bytes)) std::abort();
+  if (!codec::refused_or_canonical<FleetRow>(bytes) || !codec::refused_or_canonical<Tie>(bytes)) std::abort();
 
   Result<Group> group = parse_group("g", {.value = Bytes(bytes)});
   if (!group) return 0;

@@ -24,6 +24,22 @@ inline constexpr size_t kChildPayloadsBytesMax = 512U << 10U;
 // Only members write it. The row with the empty name exists once the store has had a job's record.
 inline constexpr module::Area kJobTieArea{48};
 
+// In kJobTieArea, under the record's name.
+struct Tie {
+  static constexpr uint64_t kKind = 1;
+  std::string kind;
+  uint64_t life = 0;  // of the record
+  uint64_t run = 0;   // its exits before this job
+  uint64_t job = 0;   // 0: it is known only by its deduplication id
+
+  static void fields(auto& self, auto& field) {
+    field("job_kind", self.kind, kPolicyName);
+    field("life", self.life);
+    field("run", self.run);
+    field("job", self.job);
+  }
+};
+
 inline bool is_adopted_job(const Record& record) {
   return record.policy.is_job() && record.policy.group.empty();
 }

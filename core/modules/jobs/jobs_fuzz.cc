@@ -26,6 +26,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     ASPEN_ASSERT(codec::refused_or_canonical<board::Request>(step.body));
     ASPEN_ASSERT(codec::refused_or_canonical<board::Suspension>(step.body));
     ASPEN_ASSERT(codec::refused_or_canonical<board::Mail>(step.body));
+    ASPEN_ASSERT(codec::refused_or_canonical<board::ScopedJob>(step.body));
     ASPEN_ASSERT(codec::refused_or_canonical<board::RunRow>(step.body));
     ASPEN_ASSERT(codec::refused_or_canonical<board::KeptRow>(step.body));
     ASPEN_ASSERT(codec::refused_or_canonical<board::CutRow>(step.body));

@@ -15,6 +15,7 @@ namespace board = jobs::board;
 using daemon::Edit;
 using daemon::ExitKind;
 using daemon::Stored;
+using daemon::Tie;
 
 constexpr const char* kExitSignal = "exit";
 // A new record gets its first link or monitor within this time.

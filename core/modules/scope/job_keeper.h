@@ -18,22 +18,6 @@
 
 namespace aspen::scope {
 
-// In daemon::kJobTieArea, under the record's name.
-struct Tie {
-  static constexpr uint64_t kKind = 1;
-  std::string kind;
-  uint64_t life = 0;  // of the record
-  uint64_t run = 0;   // its exits before this job
-  uint64_t job = 0;   // 0: it is known only by its deduplication id
-
-  static void fields(auto& self, auto& field) {
-    field("job_kind", self.kind, jobs::board::kLabelBounds);
-    field("life", self.life);
-    field("run", self.run);
-    field("job", self.job);
-  }
-};
-
 class JobKeeper final : public daemon::JobSide {
  public:
   JobKeeper(module::Host& node, jobs::Jobs& jobs, daemon::Services& services, daemon::Fleet& fleet);

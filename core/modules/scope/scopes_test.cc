@@ -98,5 +98,46 @@ TEST_F(ScopeTest, TheClusterEndsWhatAnOwnerLeaves) {
   EXPECT_EQ(member_.call("?", "kept"), "");
 }
 
+TEST_F(ScopeTest, ADeadlineEndsInnerScopesTooAndIsNamed) {
+  DaemonNode owner = client({"job"});
+  const auto open_in = [&](uint64_t outer) {
+    return owner.with<Scopes, uint64_t>([&](Scopes& all, rt::Cx& cx) {
+      return outer == 0 ? all.open(cx, {.name = "request", .deadline = 3 * kSecond})
+                        : all.open_inner(cx, outer, {.name = "part", .deadline = 3600 * kSecond});
+    });
+  };
+  uint64_t scope = 0;
+  for (size_t depth = 0; depth < module::kScopeDepthMax; ++depth) scope = open_in(scope).value();
+  EXPECT_EQ(open_in(scope).error().code, Code::LIMIT_EXCEEDED);
+  ASSERT_EQ(submit(owner, scope, "k"), "k/1");
+  const auto result =
+      member_.with<Jobs, jobs::Value>([](Jobs& all, rt::Cx& cx) { return all.result(cx, "k/1"); });
+  EXPECT_EQ(result.error().message,
+            "job k/1 was cancelled, because the deadline of the scope \"part\" has passed");
+  EXPECT_THAT(submit(owner, scope, "k"), StartsWith("DEADLINE_EXCEEDED"));
+}
+
+TEST_F(ScopeTest, WithoutItsOwnerAnOuterJobWaitsForTheInnerHandler) {
+  DaemonNode owner = client({"job"});
+  const uint64_t outer = open_scope(owner);
+  const uint64_t inner =
+      owner.with<Scopes, uint64_t>([&](Scopes& all, rt::Cx& cx) { return all.open_inner(cx, outer, {}); })
+          .value();
+  ASSERT_EQ(submit(owner, outer, "outer"), "outer/1");
+  ASSERT_EQ(submit(owner, inner, "inner"), "inner/1");
+  const uint64_t worker =
+      member_.with<Jobs, uint64_t>([](Jobs& all, rt::Cx& cx) { return all.work(cx, "inner", {}); }).value();
+  const uint64_t token = member_
+                             .with<Jobs, std::vector<jobs::Request>>(
+                                 [&](Jobs& all, rt::Cx& cx) { return all.next_requests(cx, worker); })
+                             ->at(0)
+                             .token;
+  owner.close();
+  ASSERT_TRUE(eventually([&] { return state("inner/1") == "cancelled"; }));
+  EXPECT_EQ(state("outer/1"), "ready");
+  member_.node->post([=](module::ModuleSet& modules) { modules.get<Jobs>().fail(worker, token, "stopped"); });
+  EXPECT_TRUE(eventually([&] { return state("outer/1") == "cancelled"; }));
+}
+
 }  // namespace
 }  // namespace aspen::scope
