@@ -51,7 +51,7 @@ if(ASPEN_TESTS)
   find_package(Python3 REQUIRED COMPONENTS Interpreter)
   foreach(cli stored_data stored_indexes
       admin_cli aspen_cli blob_cli channel_cli collection_cli data_member_cli erasure_cli find_cli
-      forming_cli in_store_cli input_cli job_cli member_cli node_cli placement_cli plugin_cli process_cli sim_cli worker_cli)
+      forming_cli in_store_cli input_cli job_cli job_rights_cli member_cli node_cli placement_cli plugin_cli process_cli sim_cli worker_cli)
     add_test(NAME ${cli}
       COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/${cli}_test.py $<TARGET_FILE:aspen_command>)
     set_tests_properties(${cli} PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX} LABELS command)

@@ -34,6 +34,10 @@ type SubmitOptions struct {
 	ActiveID string
 	// Signal goes to the returned job in the same write, unless it is nil.
 	Signal *Signal
+	// Unless all three are nil, the job gets only these rights, and only a worker that enforces them takes it.
+	Allow   []string // permissions, as for a ticket
+	Secrets []string // each VARIABLE=VAULT/NAME
+	Paths   []string // each PATH or PATH:rw
 }
 
 // A Signal is what Job.Signal sends.
@@ -46,6 +50,7 @@ type Signal struct {
 func (o SubmitOptions) sent(out outgoing) (SubmitOptions, apiJobsSubmitOptions, error) {
 	o.Headers = out.headers
 	own := apiJobsSubmitOptions{after: o.After, headersOptional: out.optional}
+	own.confined = o.Allow != nil || o.Secrets != nil || o.Paths != nil
 	if o.Signal == nil {
 		return o, own, nil
 	}

@@ -386,6 +386,10 @@ type apiJobsRequest struct {
 	handler      uint64
 	defaults     string
 	strict       bool
+	confined     bool
+	allow        []string
+	secrets      []string
+	paths        []string
 }
 
 func apiCopyJobsRequest(from *C.aspen_jobs_request_t, texts *apiTexts) apiJobsRequest {
@@ -403,6 +407,21 @@ func apiCopyJobsRequest(from *C.aspen_jobs_request_t, texts *apiTexts) apiJobsRe
 		uint64(from.handler),
 		texts.get(1, from.defaults),
 		apiBool(from.strict),
+		apiBool(from.confined),
+		apiStrings(from.allow, from.allow_count),
+		apiStrings(from.secrets, from.secrets_count),
+		apiStrings(from.paths, from.paths_count),
+	}
+}
+
+// The ticket of an attempt.
+type apiJobsTicket struct {
+	text string
+}
+
+func apiCopyJobsTicket(from *C.aspen_jobs_ticket_t, texts *apiTexts) apiJobsTicket {
+	return apiJobsTicket{
+		texts.get(0, from.text),
 	}
 }
 
@@ -483,6 +502,7 @@ type apiJobsSubmitOptions struct {
 	signalName      string
 	signalValue     []byte
 	signalJson      bool
+	confined        bool
 }
 
 type apiJobsWorkOptions struct {
@@ -499,6 +519,8 @@ type apiJobsWorkOptions struct {
 	stepBackoff     time.Duration
 	stepTimeout     time.Duration
 	stepCancelGrace time.Duration
+	confines        bool
+	allow           []string
 }
 
 // apiJobsSubmit submits one job per payload, all or none. Completes when they are durable.
@@ -518,6 +540,10 @@ func apiJobsSubmit(ctx context.Context, node *Node, kind string, payloads [][]by
 	signalName := own.signalName
 	signalValue := own.signalValue
 	signalJson := own.signalJson
+	allow := []string(given.Allow)
+	secrets := []string(given.Secrets)
+	paths := []string(given.Paths)
+	confined := own.confined
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -538,6 +564,10 @@ func apiJobsSubmit(ctx context.Context, node *Node, kind string, payloads [][]by
 	cSignalName := in.optionalText("signalName", signalName)
 	cSignalValue := in.copiedBytes(signalValue)
 	cSignalJson := apiFlag(signalJson)
+	cAllow := in.textList("allow", allow)
+	cSecrets := in.textList("secrets", secrets)
+	cPaths := in.textList("paths", paths)
+	cConfined := apiFlag(confined)
 	options := C.aspen_jobs_submit_options_t{struct_size: C.sizeof_aspen_jobs_submit_options_t, timeout_ns: timeout(ctx)}
 	options.priority = cPriority
 	options.tags, options.tags_count = cTags, C.size_t(len(tags))
@@ -554,6 +584,10 @@ func apiJobsSubmit(ctx context.Context, node *Node, kind string, payloads [][]by
 	options.signal_name = cSignalName
 	options.signal_value, options.signal_value_size = unsafe.Pointer(&cSignalValue[0]), C.size_t(len(signalValue))
 	options.signal_json = cSignalJson
+	options.allow, options.allow_count = cAllow, C.size_t(len(allow))
+	options.secrets, options.secrets_count = cSecrets, C.size_t(len(secrets))
+	options.paths, options.paths_count = cPaths, C.size_t(len(paths))
+	options.confined = cConfined
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_jobs_submit(node.pointer, cKind, cPayloads, C.size_t(len(payloads)), cJson, &options, queue, tag, op)
 	})
@@ -1114,6 +1148,8 @@ func apiJobsWork(ctx context.Context, node *Node, kind string, given JobWorkerOp
 	stepBackoff := own.stepBackoff
 	stepTimeout := own.stepTimeout
 	stepCancelGrace := own.stepCancelGrace
+	confines := own.confines
+	allow := own.allow
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -1135,6 +1171,8 @@ func apiJobsWork(ctx context.Context, node *Node, kind string, given JobWorkerOp
 	cStepBackoffNs := C.int64_t(stepBackoff)
 	cStepTimeoutNs := C.int64_t(stepTimeout)
 	cStepCancelGraceNs := C.int64_t(stepCancelGrace)
+	cConfines := apiFlag(confines)
+	cAllow := in.textList("allow", allow)
 	options := C.aspen_jobs_work_options_t{struct_size: C.sizeof_aspen_jobs_work_options_t, timeout_ns: timeout(ctx)}
 	options.concurrency = cConcurrency
 	options.lease_ns = cLeaseNs
@@ -1154,6 +1192,8 @@ func apiJobsWork(ctx context.Context, node *Node, kind string, given JobWorkerOp
 	options.step_backoff_ns = cStepBackoffNs
 	options.step_timeout_ns = cStepTimeoutNs
 	options.step_cancel_grace_ns = cStepCancelGraceNs
+	options.confines = cConfines
+	options.allow, options.allow_count = cAllow, C.size_t(len(allow))
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_jobs_work(node.pointer, cKind, &options, queue, tag, op)
 	})
@@ -1235,6 +1275,23 @@ func apiJobsWorkerRelease(handle *apiJobsWorker, token uint64) error {
 	return in.answer(func() C.int32_t {
 		return C.aspen_jobs_worker_release(handle.pointer, cToken)
 	})
+}
+
+// apiJobsWorkerTicket makes a ticket with the permissions of a confined job. It ends with the attempt,
+// and expires after 2 minutes, so call this again every minute. The node's own ticket needs `invite`.
+func apiJobsWorkerTicket(ctx context.Context, handle *apiJobsWorker, token uint64) (result apiJobsTicket, err error) {
+	var in apiInputs
+	defer in.release(handle)
+	cToken := C.uint64_t(token)
+	options := C.aspen_jobs_options_t{struct_size: C.sizeof_aspen_jobs_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_jobs_worker_ticket(handle.pointer, cToken, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopyJobsTicket(C.aspen_op_jobs_ticket(op.result.op), nil), nil
 }
 
 // apiJobsWorkerDrain closes the worker, and waits up to `grace_ns` for the answers of its attempts. Then

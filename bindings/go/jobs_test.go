@@ -8,6 +8,26 @@ import (
 	"time"
 )
 
+func TestAHandlerInTheProcessGetsNoJobWithRights(t *testing.T) {
+	everywhere(t, func(t *testing.T, client, host *Node) {
+		ctx, jobs := background(t), client.Jobs()
+		confined := []*Job{
+			must(jobs.SubmitWith(ctx, "confined", 1, SubmitOptions{Allow: []string{"kv-read:ci/"}, Paths: []string{"/srv"}})),
+			must(jobs.SubmitWith(ctx, "confined", 2, SubmitOptions{Allow: []string{}})),
+		}
+		nothing := func(context.Context, *JobAttempt) (any, error) { return 0, nil }
+		worker := must(host.Jobs().Worker(ctx, "confined", JobWorkerOptions{}, nothing))
+		wantEqual(t, must(jobs.Submit(ctx, "confined", 3)).Result(ctx, nil), nil)
+		for _, job := range confined {
+			wantEqual(t, must(job.Info(ctx)).State, "ready")
+		}
+		_, err := jobs.SubmitWith(ctx, "confined", 4, SubmitOptions{Secrets: []string{"prod/db"}})
+		wantCode(t, err, ErrInvalidArgument)
+		worker.Close()
+		<-worker.Done()
+	})
+}
+
 func TestJobsReturnResultsAndAreCancelled(t *testing.T) {
 	everywhere(t, func(t *testing.T, client, host *Node) {
 		ctx, jobs, waiting := background(t), client.Jobs(), make(chan struct{})

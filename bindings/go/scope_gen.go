@@ -112,6 +112,10 @@ func apiScopeSubmit(ctx context.Context, handle *apiScope, kind string, payload 
 	signalName := own.signalName
 	signalValue := own.signalValue
 	signalJson := own.signalJson
+	allow := []string(given.Allow)
+	secrets := []string(given.Secrets)
+	paths := []string(given.Paths)
+	confined := own.confined
 	var in apiInputs
 	defer in.release(handle)
 	cKind := in.text("kind", kind)
@@ -132,6 +136,10 @@ func apiScopeSubmit(ctx context.Context, handle *apiScope, kind string, payload 
 	cSignalName := in.optionalText("signalName", signalName)
 	cSignalValue := in.copiedBytes(signalValue)
 	cSignalJson := apiFlag(signalJson)
+	cAllow := in.textList("allow", allow)
+	cSecrets := in.textList("secrets", secrets)
+	cPaths := in.textList("paths", paths)
+	cConfined := apiFlag(confined)
 	options := C.aspen_jobs_submit_options_t{struct_size: C.sizeof_aspen_jobs_submit_options_t, timeout_ns: timeout(ctx)}
 	options.priority = cPriority
 	options.tags, options.tags_count = cTags, C.size_t(len(tags))
@@ -148,6 +156,10 @@ func apiScopeSubmit(ctx context.Context, handle *apiScope, kind string, payload 
 	options.signal_name = cSignalName
 	options.signal_value, options.signal_value_size = unsafe.Pointer(&cSignalValue[0]), C.size_t(len(signalValue))
 	options.signal_json = cSignalJson
+	options.allow, options.allow_count = cAllow, C.size_t(len(allow))
+	options.secrets, options.secrets_count = cSecrets, C.size_t(len(secrets))
+	options.paths, options.paths_count = cPaths, C.size_t(len(paths))
+	options.confined = cConfined
 	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_scope_submit(handle.pointer, cKind, unsafe.Pointer(&cPayload[0]), C.size_t(len(payload)), cJson, &options, queue, tag, op)
 	})
@@ -316,7 +328,7 @@ func apiScopeStandbyGroup(ctx context.Context, handle *apiScope, kind string, na
 }
 
 // apiScopeForkGroup as aspen_daemon_fork_group, but it is stopped when the scope ends.
-func apiScopeForkGroup(ctx context.Context, handle *apiScope, parent string, name string, size uint32, given DaemonGroupOptions) (result apiScopeGroup, err error) {
+func apiScopeForkGroup(ctx context.Context, handle *apiScope, parent string, name string, size uint32, given DaemonGroupOptions, parentLife uint64) (result apiScopeGroup, err error) {
 	tags := []string(given.Tags)
 	spread := string(given.Spread)
 	isVolatile := bool(given.Volatile)
@@ -330,11 +342,13 @@ func apiScopeForkGroup(ctx context.Context, handle *apiScope, parent string, nam
 	cSpread := in.optionalText("spread", spread)
 	cIsVolatile := apiFlag(isVolatile)
 	cWhere := in.optionalText("where", where)
+	cParentLife := C.uint64_t(parentLife)
 	options := C.aspen_daemon_group_options_t{struct_size: C.sizeof_aspen_daemon_group_options_t, timeout_ns: timeout(ctx)}
 	options.tags, options.tags_count = cTags, C.size_t(len(tags))
 	options.spread = cSpread
 	options.is_volatile = cIsVolatile
 	options.where = cWhere
+	options.parent_life = cParentLife
 	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_scope_fork_group(handle.pointer, cParent, cName, cSize, &options, queue, tag, op)
 	})

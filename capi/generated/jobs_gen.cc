@@ -192,6 +192,15 @@ void export_jobs_request(capi::RecordStore& store, const aspen::jobs::Request& f
   store.set(from.handler, to.handler);
   store.set(from.defaults, to.defaults);
   store.set(from.strict, to.strict);
+  store.set(from.confined, to.confined);
+  store.set(from.allow, to.allow, to.allow_count);
+  store.set(from.secrets, to.secrets, to.secrets_count);
+  store.set(from.paths, to.paths, to.paths_count);
+}
+
+void export_jobs_ticket(capi::RecordStore& store, const aspen::jobs::AttemptTicket& from,
+                        aspen_jobs_ticket_t& to) {
+  store.set(from.text, to.text);
 }
 
 void export_jobs_step(capi::RecordStore& store, const aspen::jobs::StepState& from, aspen_jobs_step_t& to) {
@@ -307,6 +316,10 @@ const aspen_jobs_request_t* const* aspen_op_jobs_request_list(const aspen_op_t* 
   return capi::records_of<aspen_jobs_request_t>(op, count);
 }
 
+const aspen_jobs_ticket_t* aspen_op_jobs_ticket(const aspen_op_t* op) {
+  return capi::record_of<aspen_jobs_ticket_t>(op);
+}
+
 const aspen_jobs_step_t* aspen_op_jobs_step(const aspen_op_t* op) {
   return capi::record_of<aspen_jobs_step_t>(op);
 }
@@ -383,7 +396,11 @@ int32_t aspen_jobs_submit(aspen_node_t* node, const char* kind, const aspen_byte
                      .active_id = in.optional_text("active_id", given.active_id),
                      .signal_name = in.optional_text("signal_name", given.signal_name),
                      .signal_value = in.bytes("signal_value", given.signal_value, given.signal_value_size),
-                     .signal_json = given.signal_json != 0}},
+                     .signal_json = given.signal_json != 0,
+                     .allow = in.text_list("allow", given.allow, given.allow_count),
+                     .secrets = in.text_list("secrets", given.secrets, given.secrets_count),
+                     .paths = in.text_list("paths", given.paths, given.paths_count),
+                     .confined = given.confined != 0}},
       &export_jobs_submitted);
 }
 
@@ -676,7 +693,9 @@ int32_t aspen_jobs_work(aspen_node_t* node, const char* kind, const aspen_jobs_w
                      .step_attempts_max = given.step_attempts_max,
                      .step_backoff = in.duration("step_backoff_ns", given.step_backoff_ns),
                      .step_timeout = in.duration("step_timeout_ns", given.step_timeout_ns),
-                     .step_cancel_grace = in.duration("step_cancel_grace_ns", given.step_cancel_grace_ns)}},
+                     .step_cancel_grace = in.duration("step_cancel_grace_ns", given.step_cancel_grace_ns),
+                     .confines = given.confines != 0,
+                     .allow = in.text_list("allow", given.allow, given.allow_count)}},
       &kJobsWorkerKind);
 }
 
@@ -713,6 +732,14 @@ int32_t aspen_jobs_worker_fail_traced(aspen_jobs_worker_t* jobs_worker, uint64_t
 int32_t aspen_jobs_worker_release(aspen_jobs_worker_t* jobs_worker, uint64_t token) {
   capi::ModuleAnswer in(jobs_worker);
   return in.post(&aspen::jobs::Jobs::release, std::tuple{in.handle_id(), token});
+}
+
+int32_t aspen_jobs_worker_ticket(aspen_jobs_worker_t* jobs_worker, uint64_t token,
+                                 const aspen_jobs_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                 aspen_op_t** op) {
+  capi::ModuleCall in({.name = "jobs_worker_ticket"}, jobs_worker, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::jobs::Jobs::ticket, std::tuple{in.handle_id(), token}, &export_jobs_ticket);
 }
 
 int32_t aspen_jobs_worker_drain(aspen_jobs_worker_t* jobs_worker, int64_t grace_ns,

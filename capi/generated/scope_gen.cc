@@ -100,7 +100,11 @@ int32_t aspen_scope_submit(aspen_scope_t* scope, const char* kind, const void* p
                      .active_id = in.optional_text("active_id", given.active_id),
                      .signal_name = in.optional_text("signal_name", given.signal_name),
                      .signal_value = in.bytes("signal_value", given.signal_value, given.signal_value_size),
-                     .signal_json = given.signal_json != 0}},
+                     .signal_json = given.signal_json != 0,
+                     .allow = in.text_list("allow", given.allow, given.allow_count),
+                     .secrets = in.text_list("secrets", given.secrets, given.secrets_count),
+                     .paths = in.text_list("paths", given.paths, given.paths_count),
+                     .confined = given.confined != 0}},
       &export_scope_job);
 }
 
@@ -188,7 +192,8 @@ int32_t aspen_scope_fork_group(aspen_scope_t* scope, const char* parent, const c
                  aspen::daemon::GroupOptions{.tags = in.text_list("tags", given.tags, given.tags_count),
                                              .spread = in.optional_text("spread", given.spread),
                                              .is_volatile = given.is_volatile != 0,
-                                             .where = in.optional_text("where", given.where)}},
+                                             .where = in.optional_text("where", given.where),
+                                             .parent_life = given.parent_life}},
       &export_scope_group);
 }
 

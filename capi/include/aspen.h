@@ -4367,12 +4367,25 @@ typedef struct aspen_jobs_request {
   int64_t tick_ms;      /* the tick for which a schedule submitted it */
   const aspen_header_t* headers;
   size_t headers_count;
-  uint8_t ordered;      /* the run replays its outcomes in order; 0 for a run of an earlier release */
-  uint64_t handler;     /* for aspen_set_origin */
-  const char* defaults; /* of a workflow: the release whose defaults its run has */
-  uint8_t strict;       /* whether this run is, by the worker's options or else by those defaults */
+  uint8_t ordered;          /* the run replays its outcomes in order; 0 for a run of an earlier release */
+  uint64_t handler;         /* for aspen_set_origin */
+  const char* defaults;     /* of a workflow: the release whose defaults its run has */
+  uint8_t strict;           /* whether this run is, by the worker's options or else by those defaults */
+  uint8_t confined;         /* the job may get only the rights below; 0 unless the worker `confines` */
+  const char* const* allow; /* its permissions, which the submitter and the worker allow */
+  size_t allow_count;
+  const char* const* secrets; /* each VARIABLE=VAULT/NAME, which they allow too */
+  size_t secrets_count;
+  const char* const* paths; /* each PATH or PATH:rw; the handler must refuse those that it does not grant */
+  size_t paths_count;
 } aspen_jobs_request_t;
 ASPEN_API const aspen_jobs_request_t* const* aspen_op_jobs_request_list(const aspen_op_t* op, size_t* count);
+
+/* The ticket of an attempt. */
+typedef struct aspen_jobs_ticket {
+  const char* text;
+} aspen_jobs_ticket_t;
+ASPEN_API const aspen_jobs_ticket_t* aspen_op_jobs_ticket(const aspen_op_t* op);
 
 /* What a workflow does at a step. With neither `stop` nor `recorded`, run the step and record it. */
 typedef struct aspen_jobs_step {
@@ -4435,7 +4448,14 @@ typedef struct aspen_jobs_submit_options {
   const char* signal_name;  /* the name of a signal that the returned job gets in the same write */
   const void* signal_value; /* that signal's value */
   size_t signal_value_size;
-  uint8_t signal_json; /* that value is a JSON document */
+  uint8_t signal_json;      /* that value is a JSON document */
+  const char* const* allow; /* the job's permissions, as for a ticket; rights need cluster version 6 */
+  size_t allow_count;
+  const char* const* secrets; /* its secrets, each VARIABLE=VAULT/NAME */
+  size_t secrets_count;
+  const char* const* paths; /* its paths, each PATH or PATH:rw */
+  size_t paths_count;
+  uint8_t confined; /* the job gets only those rights, even if all three lists are empty */
 } aspen_jobs_submit_options_t;
 ASPEN_API void aspen_jobs_submit_options_init(aspen_jobs_submit_options_t* options, size_t struct_size);
 
@@ -4666,6 +4686,10 @@ typedef struct aspen_jobs_work_options {
   int64_t step_backoff_ns;      /* before its second try; 0: 1 s */
   int64_t step_timeout_ns;      /* of each try; 0: none */
   int64_t step_cancel_grace_ns; /* for how long any step may go on after a cancel; 0: as the defaults say */
+  uint8_t confines;             /* it runs each job in a sandbox, and so also gets jobs with rights */
+  const char* const*
+      allow; /* the most permissions that such a job may ask for, with kv-read for its secrets */
+  size_t allow_count;
 } aspen_jobs_work_options_t;
 ASPEN_API void aspen_jobs_work_options_init(aspen_jobs_work_options_t* options, size_t struct_size);
 
@@ -4701,6 +4725,13 @@ ASPEN_API int32_t aspen_jobs_worker_fail_traced(aspen_jobs_worker_t* jobs_worker
 /* Answers an attempt by handing its job back, for a handler that a shutdown interrupted. The attempt does
  * not count. Does not wait, and ignores a request that has ended. */
 ASPEN_API int32_t aspen_jobs_worker_release(aspen_jobs_worker_t* jobs_worker, uint64_t token);
+
+/* Makes a ticket with the permissions of a confined job. It ends with the attempt, and expires after 2
+ * minutes, so call this again every minute. The node's own ticket needs `invite`. Result:
+ * aspen_op_jobs_ticket. Errors: FENCED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_jobs_worker_ticket(aspen_jobs_worker_t* jobs_worker, uint64_t token,
+                                           const aspen_jobs_options_t* options, aspen_cq_t* queue,
+                                           uint64_t tag, aspen_op_t** op);
 
 typedef struct aspen_jobs_drain_options {
   uint32_t struct_size;

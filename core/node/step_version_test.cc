@@ -89,7 +89,8 @@ TEST(StepVersion, TheGrammarIsThatOfTheClusterVersion) {
    backoff<=315360000000000000 timeout<=315360000000000000 retention<=315360000000000000 )
    delay<=315360000000000000 dedup_id<=255 [500] after( kind<=255 id ) +
    [64] headers( name<=255 value<=16384 ) + address( active_id<=255 signal<=255
-   value( data<=1048576 json ) )
+   value( data<=1048576 json ) ) + rights( [32] allow<=1024 [32] secrets<=255
+   [16] paths<=1024 )
 2: worker( lease number ) count<=1000 waiter
 3: worker( lease number ) waiter
 4: receipt( id token ) ? progress( percent<=100 note<=1024 ) [1000] lines<=1024

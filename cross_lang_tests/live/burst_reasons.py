@@ -3,7 +3,7 @@
 REASONS = {
     "opens a handle; the data goes through the handle's operations": """
         actor_register bus_open channel_produce daemon_register daemon_subscribe jobs_work model_open model_watch_open
-        plugin_load registry_watch_open registry_watch_prefix rpc_serve scope_open wasm_start_host
+        plugin_load registry_watch_open registry_watch_prefix rpc_serve scope_open scope_open_inner wasm_start_host
     """,
     "carries only names, numbers and settings": """
         actor_delete actor_discard barrier_join barrier_wait blob_configure blob_pin blob_reader_info blob_stat
@@ -11,13 +11,14 @@ REASONS = {
         bus_statistics counter_add counter_delete counter_get counter_set daemon_demonitor daemon_discard
         daemon_follow daemon_retry
         daemon_exits_open daemon_get daemon_group_get daemon_group_resize daemon_group_resume daemon_group_stop
-        daemon_link daemon_monitor daemon_replica_group daemon_resume daemon_statistics daemon_supervise
-        daemon_supervisor_add daemon_supervisor_remove daemon_unlink event_log_configure event_log_cursor_delete
+        daemon_link daemon_monitor daemon_replica_group daemon_resume daemon_statistics scope_replica_group
+        daemon_supervisor_remove daemon_unlink event_log_configure event_log_cursor_delete
         event_log_cursor_save event_log_delete event_log_get event_log_producer event_log_trim fold_checkpoint_delete
         fold_get group_wait held_info held_release held_wait_lost jobs_cancel jobs_cron_ticks jobs_lookup jobs_pause
         jobs_purge jobs_resume jobs_retry jobs_schedule_remove jobs_terminate jobs_worker_cancel_grace
         jobs_worker_change jobs_worker_configure
-        jobs_worker_drain jobs_worker_end jobs_worker_release jobs_worker_renamed jobs_worker_version lock_acquire
+        jobs_worker_drain jobs_worker_end jobs_worker_release jobs_worker_renamed jobs_worker_ticket jobs_worker_version
+        lock_acquire
         mesh_nat mesh_ping model_query_count plugin_unload queue_delete queue_discard queue_get queue_redrive
         rate_limiter_acquire rate_limiter_try registry_deregister rpc_drain scope_finish semaphore_acquire sequence_next
         sequence_reserve service_drain service_drain_within service_finish subscription_ack subscription_drain
@@ -51,6 +52,7 @@ REASONS = {
     "runs in the calling process, where a plug-in uses the other operations as in the row sql_queries": "plugin_call",
     "moves states as the row daemon_states does": """
         daemon_fork_group daemon_hand_over daemon_standby_group host_drain host_drain_wait scope_spawn
+        scope_fork_group scope_standby_group
     """,
     "returns recorded steps, which the row workflow_steps loads": "jobs_worker_compensate jobs_worker_unwind",
     "one command of a workflow at a time, with the data that jobs_worker_issue carries": """

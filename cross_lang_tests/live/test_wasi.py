@@ -115,6 +115,29 @@ def test_a_program_gets_only_the_directories_that_it_is_granted(node, build, sta
     assert sorted(os.listdir(target)) == ["b", "up"] and sorted(os.listdir(tmp_path)) == ["in", "out", "private"]
 
 
+def test_a_job_with_rights_gets_no_more_of_its_deployment(node, build, start_host, tmp_path):
+    (tmp_path / "data").write_text("tea")
+    vault, readable = node.secrets("guests"), ["kv-read:secrets/guests/secret/who"]
+    vault.call("serve", key=vault.call("init")["key"])
+    vault.put("who", "hidden")
+    start_host("--pool", "rights", "--dir", f"/in={tmp_path}:rw", f"--allow={readable[0]}")
+    tool, deploy = build("c", "tool"), functools.partial(node.wasm.deploy, pool="rights", timeout=60)
+    deploy("size", tool, "job", args=["size", "/in/data"], directories=["/in"])
+    deploy("who", tool, "job", args=["facts"], env={"WHO": "me"}, allow=readable)
+    deploy("keys", build("c", "packaged"), "job", allow=ALLOW, children=1)
+
+    def run(kind, **rights):
+        return node.jobs.submit(kind, b"", attempts_max=1, **rights).result(timeout=SECONDS)
+
+    assert run("size") == run("size", paths=["/in"]) == b"3\n"
+    assert "exited with code 3" in failure(run, "size", paths=[])
+    assert '"/in:rw", which is not among' in failure(run, "size", paths=["/in:rw"])
+    assert run("who", secrets=["WHO=guests/who"]).startswith(b"hidden ")
+    assert "the secret guests/who" in failure(run, "size", secrets=["WHO=guests/who"])
+    assert "denied kv-" in failure(run, "keys", allow=["publish:app/"])
+    assert "kv-read:other/" in failure(run, "keys", allow=["kv-read:other/"])
+
+
 @pytest.mark.long
 def test_gofmt_is_a_job_kind(node, build, start_host):
     start_host("--pool", "gofmt")

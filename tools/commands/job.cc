@@ -16,7 +16,8 @@ constexpr const char* kJobSubmitHelp = R"(Prints the job's id once it is durable
 Examples:
   aspen job submit resize '{"width": 640}' --priority 5 --wait
   aspen job submit thumbnail --raw @photo.jpg --tag gpu --attempt-timeout 2m
-  aspen job submit publish --after resize/17)";
+  aspen job submit publish --after resize/17
+  aspen job submit build --raw make --allow kv-read:ci/ --path /srv/out:rw)";
 
 constexpr const char* kJobListHelp =
     R"(A TIME is an age such as 15m, a date, or a time such as 2026-01-31T12:00:00Z.
@@ -52,6 +53,8 @@ struct JobArguments {
   std::string dedup_id;
   std::vector<std::string> after;
   std::vector<std::string> headers;
+  std::vector<std::string> allow, secrets, paths;
+  bool confined = false;
   uint32_t limit = 0;
   std::string since, before, order;
   bool wait = false;
@@ -87,6 +90,16 @@ Result<int> print_job_result(MeshClient& client, const Common& common, const std
   }
 }
 
+void add_rights_options(CLI::App* submit, JobArguments& arguments) {
+  const auto repeated = [submit](const char* name, auto& values, const char* text, const char* description) {
+    submit->add_option(name, values, description)->option_text(text)->allow_extra_args(false);
+  };
+  repeated("--allow", arguments.allow, "PERMISSION", "a permission of the job, as for a ticket");
+  repeated("--secret", arguments.secrets, "VAR=VAULT/NAME", "a secret for the job's environment");
+  repeated("--path", arguments.paths, "PATH[:rw]", "a path of the worker that the job may use");
+  submit->add_flag("--confined", arguments.confined, "give the job no other rights; those three imply it");
+}
+
 Result<int> job_submit(const Common& common, JobArguments& arguments) {
   TOOLS_TRY(const std::string payload, arguments.payload.read());
   MeshClient client(common);
@@ -100,6 +113,15 @@ Result<int> job_submit(const Common& common, JobArguments& arguments) {
   TOOLS_TRY(const std::vector<aspen_header_t> headers, split_headers(arguments.headers));
   options.headers = headers.data();
   options.headers_count = headers.size();
+  const std::vector<const char*> allow = c_strings(arguments.allow), secrets = c_strings(arguments.secrets),
+                                 paths = c_strings(arguments.paths);
+  options.allow = allow.data();
+  options.allow_count = allow.size();
+  options.secrets = secrets.data();
+  options.secrets_count = secrets.size();
+  options.paths = paths.data();
+  options.paths_count = paths.size();
+  options.confined = arguments.confined ? 1 : 0;
   const aspen_bytes_t bytes{payload.data(), payload.size()};
   TOOLS_TRY(const Op op, client.run(Kind::WRITE, aspen_jobs_submit, options, arguments.kind.c_str(), &bytes,
                                     size_t{1}, !arguments.payload.raw));
@@ -430,6 +452,7 @@ void add_jobs(Program& program) {
   submit->add_option("--header", arguments->headers, "passed to the handler; may be repeated")
       ->option_text("NAME=VALUE")
       ->allow_extra_args(false);
+  add_rights_options(submit, *arguments);
 
   add_by_id("result", "wait for a job and print its result", job_result);
   CLI::App* list = add("list", "list jobs; with -o json, one per line", job_list, kJobListHelp);

@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "tools/support/job_options.h"
+#include "tools/support/job_rights.h"
 #include "tools/support/job_sandbox.h"
 #include "tools/support/log.h"
 #include "tools/support/sandbox_system.h"
@@ -30,6 +31,10 @@ To stop a job, the worker sends SIGTERM to all its processes, and SIGKILL 10 s l
 --memory, --processes and --cpus limit each job as a whole. The last two need a cgroup. The worker
 uses its own if it is alone there, as with systemd's Delegate=yes. A job asks for less with the
 headers sandbox-memory, sandbox-processes, sandbox-cpus, sandbox-network=off and sandbox-write=off.
+
+A job that is submitted with --allow, --secret or --path gets only those rights. Its paths must lie
+within --read and --write, and its permissions within --allow. They need --network, and a ticket with
+`invite`. A secret needs --allow kv-read:secrets/VAULT/secret/NAME.
 
 Examples:
   aspen worker checksum --concurrency 4 -- sha256sum
@@ -59,14 +64,17 @@ struct WorkerArguments {
   std::vector<std::string> tags;
   std::vector<std::string> environment;
   std::vector<std::string> cgroups;
+  std::vector<std::string> allow;
   SandboxPermissions permissions;
 };
 
 // One attempt on a thread of its own. Destroying it stops the command.
 class ShellAttempt {
  public:
-  ShellAttempt(aspen_jobs_worker_t* worker, const WorkerArguments& arguments,
+  ShellAttempt(const Confinement& confinement, const WorkerArguments& arguments,
                const aspen_jobs_request_t& request, int stopping_fd) {
+    aspen_jobs_worker_t* worker = confinement.worker;
+    if (request.confined != 0) rights_.emplace(confinement, request);
     SandboxCommand command{arguments.words,
                            arguments.environment,
                            {static_cast<const char*>(request.payload), request.payload_size},
@@ -85,6 +93,7 @@ class ShellAttempt {
          token = request.token, quoted = arguments.shell && request.json != 0]() mutable {
           const Result<std::string> output =
               permissions ? run(*permissions, command, quoted) : std::unexpected(permissions.error());
+          rights_.reset();
           if (output) {
             aspen_jobs_worker_succeed(worker, token, output->data(), output->size(), 0);
           } else if (ended_with_worker(output.error(), stopping_fd)) {
@@ -108,7 +117,7 @@ class ShellAttempt {
     return failure.command_exit == 128 + SIGTERM && poll(&stopping, 1, kShellSignalWaitMs) > 0;
   }
 
-  Result<std::string> run(const SandboxPermissions& permissions, SandboxCommand& command, bool quoted) const {
+  Result<std::string> run(SandboxPermissions& permissions, SandboxCommand& command, bool quoted) {
     if (stop_.get() < 0) return fail(ASPEN_IO, "the worker is out of file descriptors; lower --concurrency");
     if (quoted) {
       const Json script =
@@ -117,11 +126,13 @@ class ShellAttempt {
         return fail(ASPEN_BAD_REQUEST, "the payload must be a script, as bytes or a JSON string");
       command.input = script.get<std::string>();
     }
+    if (rights_) TOOLS_CHECK(rights_->apply(permissions, command));
     return run_sandboxed(permissions, command);
   }
 
   Descriptor stop_{eventfd(0, EFD_CLOEXEC)};
-  std::string errors_;  // the thread's
+  std::string errors_;               // the thread's
+  std::optional<JobRights> rights_;  // likewise
   std::atomic<bool> done_ = false;
   std::jthread thread_;
 };
@@ -142,6 +153,7 @@ Result<std::string> prepare_sandbox(WorkerArguments& arguments) {
     if (variable.starts_with('=') || !variable.contains('='))
       return fail(kUsage, "--env {} needs the form NAME=VALUE", display(variable, 0));
   }
+  if (!arguments.allow.empty()) TOOLS_CHECK(check_tickets_hidden(arguments.permissions));
   const std::string user = sandbox_user();
   for (const std::string& variable : std::array<std::string, 4>{
            "PATH=/usr/local/bin:/usr/bin:/bin", "HOME=/tmp", "USER=" + user, "LOGNAME=" + user}) {
@@ -166,8 +178,13 @@ Result<std::string> prepare_sandbox(WorkerArguments& arguments) {
 
 Result<int> run_shell_worker(const Common& common, WorkerArguments& arguments) {
   TOOLS_TRY(const std::string limits, prepare_sandbox(arguments));
+  if (!arguments.allow.empty()) remove_stale_tickets();
+  Confinement confinement = make_confinement(common, arguments.environment);
+  const Result<> confines = check_can_confine(confinement, arguments.permissions);
+  if (!confines && !arguments.allow.empty())
+    return fail(ASPEN_UNSUPPORTED, "this worker cannot enforce --allow: {}", confines.error().message);
   MeshClient client(common);
-  const std::vector<const char*> tags = c_strings(arguments.tags);
+  const std::vector<const char*> tags = c_strings(arguments.tags), allow = c_strings(arguments.allow);
   aspen_jobs_work_options_t options = client.options(aspen_jobs_work_options_init);
   options.concurrency = arguments.concurrency;
   options.lease_ns = arguments.lease_ns;
@@ -175,9 +192,16 @@ Result<int> run_shell_worker(const Common& common, WorkerArguments& arguments) {
   options.failed_retention_ns = arguments.failed_retention_ns;
   options.tags = tags.data();
   options.tags_count = tags.size();
+  options.confines = confines ? 1 : 0;
+  options.allow = allow.data();
+  options.allow_count = allow.size();
   TOOLS_TRY(const Op opened, client.run(Kind::READ, aspen_jobs_work, options, arguments.kind.c_str()));
   const auto worker = owned(aspen_op_take_jobs_worker(opened.get()), aspen_jobs_worker_free);
+  confinement.node = client.node();
+  confinement.worker = worker.get();
   log_event(ASPEN_LOG_INFO, limits);
+  if (!confines)
+    log_event(ASPEN_LOG_INFO, "this worker takes no jobs with rights: " + confines.error().message);
   common.format == Format::JSON ? print_json({{"kind", arguments.kind}, {"node", client.id()}})
                                 : print_reply("working on " + arguments.kind, true);
   const Descriptor stopping(eventfd(0, EFD_CLOEXEC));
@@ -200,7 +224,7 @@ Result<int> run_shell_worker(const Common& common, WorkerArguments& arguments) {
     std::erase_if(attempts, [](const auto& attempt) { return attempt.second.done(); });
     for (const aspen_jobs_request_t* request : requests) {
       if (request->cancel == 0) {
-        attempts.try_emplace(request->token, worker.get(), arguments, *request, stopping.get());
+        attempts.try_emplace(request->token, confinement, arguments, *request, stopping.get());
       } else if (attempts.contains(request->token)) {
         attempts.at(request->token).stop();
       }
@@ -252,6 +276,7 @@ void add_job_worker(Program& program) {
   repeated("--read", arguments->permissions.readable, "PATH", "a path that jobs may read");
   repeated("--write", arguments->permissions.writable, "PATH", "a path that jobs may read and write");
   command->add_flag("--network", arguments->permissions.network, "let jobs use this host's network");
+  repeated("--allow", arguments->allow, "PERMISSION", "a permission that jobs may ask for");
   repeated("--env", arguments->environment, "NAME=VALUE", "an environment variable");
   program.add_network(command, "for starting");
   program.add_log(command);

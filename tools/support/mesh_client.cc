@@ -72,8 +72,9 @@ std::vector<Result<Op>> MeshClient::start_and_wait(
   return ops;
 }
 
-Result<> MeshClient::wait_for_signal() {
-  while (!interrupted_ && access_->check()) interrupted_ = signals_->wait(access_->queue(), -1);
+Result<> MeshClient::wait_for_signal(const Deadline* until) {
+  while (!interrupted_ && access_->check() && (until == nullptr || !until->passed()))
+    interrupted_ = signals_->wait(access_->queue(), until != nullptr ? until->left_ns() : -1);
   signals_->second_interrupt_ends_process();
   return access_->check();
 }

@@ -62,11 +62,13 @@ class MeshClient {
   // The same for the file `path` (empty: standard input), which is open as `descriptor`.
   Result<std::string> read_input(int descriptor, const std::string& path, size_t bytes_max);
   // Errors: as AccessWatch::check, like read_input(). Requires: an operation has run.
-  Result<> wait_for_signal();
+  Result<> wait_for_signal(const Deadline* until = nullptr);
   // False if a signal came first. A revocation ends it early. Requires: an operation has run.
   bool pause(int64_t time_ns) { return !signals_->wait(access_->queue(), time_ns); }
   // Requires: an operation has run.
   std::string_view id() const { return aspen_node_id(node_.get()); }
+  // For calls from other threads. Requires: an operation has run.
+  aspen_node_t* node() const { return node_.get(); }
   bool interrupted() const { return interrupted_; }
 
  private:

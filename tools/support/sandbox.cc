@@ -9,6 +9,7 @@
 
 #include <csignal>
 #include <cstring>
+#include <deque>
 
 #include "tools/support/job_options.h"
 #include "tools/support/process_tree.h"
@@ -19,7 +20,8 @@ namespace aspen::tools {
 namespace {
 
 constexpr int kHandshakeFd = 3;
-constexpr int kSandboxFds = kHandshakeFd + 1 + kSystemFileCount;  // the system files come last
+constexpr int kSandboxFds =
+    kHandshakeFd + 1 + kSystemFileCount;  // with the system files; open paths and secrets follow
 constexpr size_t kErrorLineBytesMax = 1024;
 
 // bubblewrap ties the sandbox to its parent only at the end of its setup. So the command waits for an answer
@@ -55,10 +57,14 @@ std::vector<std::string> sandbox_words(const SandboxPermissions& permissions, co
        "/var/tmp"});
   add({"--size", memory, "--tmpfs", "/dev/shm"});
   // A path comes before those inside it, which it would hide. Of two equal ones, the writable one counts.
-  std::map<std::string, const char*> granted;
-  for (const std::string& path : permissions.readable) granted[path] = "--ro-bind";
-  for (const std::string& path : permissions.writable) granted[path] = "--bind";
-  for (const auto& [path, how] : granted) add({how, path, path});
+  std::map<std::string, std::pair<const char*, std::string>> granted;
+  for (const std::string& path : permissions.readable) granted[path] = {"--ro-bind", path};
+  for (const std::string& path : permissions.writable) granted[path] = {"--bind", path};
+  int next_fd = kSandboxFds;
+  for (const OpenPath& path : permissions.opened)
+    granted[path.inside] = {path.writable ? "--bind-fd" : "--ro-bind-fd", std::to_string(next_fd++)};
+  for (const auto& [path, how] : granted) add({how.first, how.second, path});
+  if (!command.secrets.empty()) add({"--args", std::to_string(next_fd)});
   if (command.words.empty()) add({"--ro-bind-data", "0", "/job.sh"});
   add({"--remount-ro", "/dev", "--remount-ro", "/", "--chdir", "/tmp", "--", "/bin/sh", "-c", kPrelude,
        "sandbox"});
@@ -71,6 +77,7 @@ std::vector<std::string> sandbox_words(const SandboxPermissions& permissions, co
 struct SandboxStreams {
   Descriptor theirs[kSandboxFds];
   Descriptor ours[4];
+  std::deque<Descriptor> further;  // theirs too
 
   Result<> open(const std::string& input) {
     theirs[0].reset(memfd_create("job", MFD_CLOEXEC));
@@ -91,6 +98,25 @@ struct SandboxStreams {
     if (!made) return fail(ASPEN_IO, "cannot prepare the sandbox: {}", std::strerror(errno));
     return {};
   }
+
+  Result<> open_further(const std::vector<OpenPath>& paths, const std::vector<std::string>& secrets) {
+    const int above = kSandboxFds + static_cast<int>(paths.size()) + 1;
+    const auto pass = [&](const Descriptor& one) {
+      return further.emplace_back(fcntl(one.get(), F_DUPFD_CLOEXEC, above)).get() >= 0;
+    };
+    bool made = std::ranges::all_of(paths, [&pass](const OpenPath& path) { return pass(*path.opened); });
+    if (made && !secrets.empty()) {
+      std::string words;
+      for (std::string secret : secrets) {
+        secret[secret.find('=')] = '\0';
+        words.append("--setenv").append(1, '\0').append(secret).append(1, '\0');
+      }
+      const Descriptor memory(memfd_create("secrets", MFD_CLOEXEC));
+      made = pwrite(memory.get(), words.data(), words.size(), 0) == std::ssize(words) && pass(memory);
+    }
+    if (!made) return fail(ASPEN_IO, "cannot prepare the sandbox: {}", std::strerror(errno));
+    return {};
+  }
 };
 
 Result<pid_t> spawn_sandbox(const std::vector<std::string>& words,
@@ -104,6 +130,7 @@ Result<pid_t> spawn_sandbox(const std::vector<std::string>& words,
                        .environment = const_cast<char**>(variables.data()),
                        .own_group = true};
   for (const Descriptor& end : streams.theirs) program.descriptors.push_back(end.get());
+  for (const Descriptor& end : streams.further) program.descriptors.push_back(end.get());
   pid_t child = -1;
   const int error = spawn_child(program, child);
   for (Descriptor& end : streams.theirs) end.reset();
@@ -196,6 +223,7 @@ Result<std::string> run_sandboxed(const SandboxPermissions& permissions, const S
   TOOLS_CHECK(cgroups.create(permissions.cgroups, permissions.limits));
   SandboxStreams streams;
   TOOLS_CHECK(streams.open(command.input));
+  TOOLS_CHECK(streams.open_further(permissions.opened, command.secrets));
   TOOLS_TRY(const pid_t child, spawn_sandbox(sandbox_words(permissions, command, cgroups.groups()),
                                              command.environment, streams));
   const JobLimits& limits = permissions.limits;

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <vector>
 
 #include "tools/support/cgroup.h"
@@ -30,12 +31,20 @@ class Descriptor {
   int fd_;
 };
 
+// A file or directory that is open already, so that no rename or symbolic link can put another in its place.
+struct OpenPath {
+  std::shared_ptr<Descriptor> opened;
+  std::string inside;
+  bool writable = false;
+};
+
 struct SandboxPermissions {
   JobLimits limits;  // the memory is also the size of /tmp
   CgroupParents cgroups;
   std::vector<std::string> readable;  // absolute paths
   std::vector<std::string> writable;
   bool network = false;
+  std::vector<OpenPath> opened = {};  // each at another place; needs a bubblewrap with --bind-fd
 };
 
 struct SandboxCommand {
@@ -44,6 +53,7 @@ struct SandboxCommand {
   std::string input;
   int stop_fd = -1;  // the command is stopped when it becomes readable
   std::function<void(const std::string&)> on_error_line;
+  std::vector<std::string> secrets = {};  // NAME=VALUE, which no program outside the sandbox starts with
 };
 
 // Returns the command's standard output. Errors: REMOTE_ERROR with the exit code and the last line of

@@ -4086,6 +4086,14 @@ void flatten_jobs_request(FlatArray& to, const aspen_jobs_request_t& from) {
   to.add(from.handler);
   to.add(from.defaults);
   to.add(from.strict);
+  to.add(from.confined);
+  to.add(from.allow, from.allow_count);
+  to.add(from.secrets, from.secrets_count);
+  to.add(from.paths, from.paths_count);
+}
+
+void flatten_jobs_ticket(FlatArray& to, const aspen_jobs_ticket_t& from) {
+  to.add(from.text);
 }
 
 void flatten_jobs_step(FlatArray& to, const aspen_jobs_step_t& from) {
@@ -4135,6 +4143,10 @@ Napi::Value jobs_submit(Info info) {
   const auto c_signal_name = in.text("signalName");
   const auto c_signal_value = in.bytes("signalValue");
   const auto c_signal_json = in.flag("signalJson");
+  const auto c_allow = in.text_list("allow");
+  const auto c_secrets = in.text_list("secrets");
+  const auto c_paths = in.text_list("paths");
+  const auto c_confined = in.flag("confined");
   if (!in.valid()) return in.throw_error();
   aspen_jobs_submit_options_t options;
   aspen_jobs_submit_options_init(&options, sizeof options);
@@ -4158,6 +4170,13 @@ Napi::Value jobs_submit(Info info) {
   options.signal_value = c_signal_value.data();
   options.signal_value_size = c_signal_value.size();
   options.signal_json = c_signal_json;
+  options.allow = c_allow.data();
+  options.allow_count = c_allow.size();
+  options.secrets = c_secrets.data();
+  options.secrets_count = c_secrets.size();
+  options.paths = c_paths.data();
+  options.paths_count = c_paths.size();
+  options.confined = c_confined;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_jobs_submit(node, c_kind, c_payloads.data(), c_payloads.size(), c_json, &options, queue, tag,
                              op);
@@ -4689,6 +4708,8 @@ Napi::Value jobs_work(Info info) {
   const auto c_step_backoff_ns = in.number<int64_t>("stepBackoffNs");
   const auto c_step_timeout_ns = in.number<int64_t>("stepTimeoutNs");
   const auto c_step_cancel_grace_ns = in.number<int64_t>("stepCancelGraceNs");
+  const auto c_confines = in.flag("confines");
+  const auto c_allow = in.text_list("allow");
   if (!in.valid()) return in.throw_error();
   aspen_jobs_work_options_t options;
   aspen_jobs_work_options_init(&options, sizeof options);
@@ -4712,6 +4733,9 @@ Napi::Value jobs_work(Info info) {
   options.step_backoff_ns = c_step_backoff_ns;
   options.step_timeout_ns = c_step_timeout_ns;
   options.step_cancel_grace_ns = c_step_cancel_grace_ns;
+  options.confines = c_confines;
+  options.allow = c_allow.data();
+  options.allow_count = c_allow.size();
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_jobs_work(node, c_kind, &options, queue, tag, op);
   };
@@ -4775,6 +4799,23 @@ Napi::Value jobs_worker_release(Info info) {
   const auto c_token = in.bigint("token");
   if (!in.valid()) return in.throw_error();
   return Napi::Number::New(info.Env(), aspen_jobs_worker_release(handle, c_token));
+}
+
+Napi::Value jobs_worker_ticket(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_jobs_worker_t>("jobsWorker");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_token = in.bigint("token");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_worker_ticket(handle, c_token, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_jobs_ticket, flatten_jobs_ticket>, start);
 }
 
 Napi::Value jobs_worker_drain(Info info) {
@@ -7560,6 +7601,10 @@ Napi::Value scope_submit(Info info) {
   const auto c_signal_name = in.text("signalName");
   const auto c_signal_value = in.bytes("signalValue");
   const auto c_signal_json = in.flag("signalJson");
+  const auto c_allow = in.text_list("allow");
+  const auto c_secrets = in.text_list("secrets");
+  const auto c_paths = in.text_list("paths");
+  const auto c_confined = in.flag("confined");
   if (!in.valid()) return in.throw_error();
   aspen_jobs_submit_options_t options;
   aspen_jobs_submit_options_init(&options, sizeof options);
@@ -7583,6 +7628,13 @@ Napi::Value scope_submit(Info info) {
   options.signal_value = c_signal_value.data();
   options.signal_value_size = c_signal_value.size();
   options.signal_json = c_signal_json;
+  options.allow = c_allow.data();
+  options.allow_count = c_allow.size();
+  options.secrets = c_secrets.data();
+  options.secrets_count = c_secrets.size();
+  options.paths = c_paths.data();
+  options.paths_count = c_paths.size();
+  options.confined = c_confined;
   const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_scope_submit(handle, c_kind, c_payload.data(), c_payload.size(), c_json, &options, queue,
                               tag, op);
@@ -7753,6 +7805,7 @@ Napi::Value scope_fork_group(Info info) {
   const auto c_spread = in.text("spread");
   const auto c_is_volatile = in.flag("isVolatile");
   const auto c_where = in.text("where");
+  const auto c_parent_life = in.bigint("parentLife");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_group_options_t options;
   aspen_daemon_group_options_init(&options, sizeof options);
@@ -7762,6 +7815,7 @@ Napi::Value scope_fork_group(Info info) {
   options.spread = c_spread;
   options.is_volatile = c_is_volatile;
   options.where = c_where;
+  options.parent_life = c_parent_life;
   const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_scope_fork_group(handle, c_parent, c_name, c_size, &options, queue, tag, op);
   };
@@ -8343,6 +8397,7 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "jobsWorkerFail", jobs_worker_fail);
   add_function(exports, "jobsWorkerFailTraced", jobs_worker_fail_traced);
   add_function(exports, "jobsWorkerRelease", jobs_worker_release);
+  add_function(exports, "jobsWorkerTicket", jobs_worker_ticket);
   add_function(exports, "jobsWorkerDrain", jobs_worker_drain);
   add_function(exports, "jobsWorkerProgress", jobs_worker_progress);
   add_function(exports, "jobsWorkerLog", jobs_worker_log);

@@ -6,6 +6,17 @@ import * as aspen from 'aspen';
 import { embedded, rejects } from './help.mjs';
 import { collect } from './peers.mjs';
 
+test('a handler in the process gets no job with rights', async (t) => {
+  const { jobs } = await embedded(t);
+  const confined = [await jobs.submit('k', 1, { allow: ['kv-read:ci/'], paths: ['/srv'] }), await jobs.submit('k', 2, { allow: [] })];
+  const worker = await jobs.worker('k', (payload) => payload);
+  assert.equal(await (await jobs.submit('k', 3)).result(), 3);
+  for (const job of confined) assert.equal((await job.info()).state, 'ready');
+  await rejects(jobs.submit('k', 4, { secrets: ['prod/db'] }), { code: 'INVALID_ARGUMENT' });
+  worker.close();
+  await worker.wait();
+});
+
 test('jobs run by priority, report, and are cancelled', async (t) => {
   const { jobs } = await embedded(t);
   const order = [];

@@ -918,6 +918,11 @@ def read_scope_job(op: _native.Op) -> str:
     return row[0]
 
 
+def read_scope_group(op: _native.Op) -> int:
+    row = _native.read_scope_group(op)
+    return row[0]
+
+
 def read_upgrade_state(op: _native.Op) -> UpgradeState:
     row = _native.read_upgrade_state(op)
     return to_upgrade_state(UpgradeStateRow(*row))
@@ -1572,6 +1577,10 @@ def jobs_submit(
     signal_name: str = "",
     signal_value: bytes = b"",
     signal_json: bool = False,
+    allow: Iterable[str] | None = None,
+    secrets: Iterable[str] | None = None,
+    paths: Iterable[str] | None = None,
+    confined: bool = False,
     timeout: Duration | None = None,
 ) -> Call[list[str]]:
     submit = partial(
@@ -1595,6 +1604,10 @@ def jobs_submit(
         signal_name,
         signal_value,
         signal_json,
+        _values.to_texts(allow, "allow"),
+        _values.to_texts(secrets, "secrets"),
+        _values.to_texts(paths, "paths"),
+        confined,
         to_nanoseconds(timeout, "timeout"),
     )
     return Call(submit, read_jobs_submitted_list)
@@ -2068,6 +2081,8 @@ def jobs_work(
     step_backoff: int = 0,
     step_timeout: int = 0,
     step_cancel_grace: int = 0,
+    confines: bool = False,
+    allow: list[str],
     timeout: Duration | None = None,
 ) -> Call[_native.JobsWorker]:
     submit = partial(
@@ -2092,6 +2107,8 @@ def jobs_work(
         step_backoff,
         step_timeout,
         step_cancel_grace,
+        confines,
+        allow,
         to_nanoseconds(timeout, "timeout"),
     )
     return Call(submit, _native.take_jobs_worker)
@@ -2173,6 +2190,10 @@ def scope_submit(
     signal_name: str = "",
     signal_value: bytes = b"",
     signal_json: bool = False,
+    allow: Iterable[str] | None = None,
+    secrets: Iterable[str] | None = None,
+    paths: Iterable[str] | None = None,
+    confined: bool = False,
     timeout: Duration | None = None,
 ) -> Call[str]:
     submit = partial(
@@ -2196,9 +2217,139 @@ def scope_submit(
         signal_name,
         signal_value,
         signal_json,
+        _values.to_texts(allow, "allow"),
+        _values.to_texts(secrets, "secrets"),
+        _values.to_texts(paths, "paths"),
+        confined,
         to_nanoseconds(timeout, "timeout"),
     )
     return Call(submit, read_scope_job)
+
+
+def scope_supervise(
+    scope: _native.Scope,
+    name: str,
+    children: Iterable[str] | None,
+    kinds: Iterable[str] | None,
+    *,
+    strategy: str = "",
+    restarts_max: int | None = None,
+    period: Duration | None = None,
+    backoff: Duration | None = None,
+    backoff_max: Duration | None = None,
+    restarts: list[str],
+    tags: list[str],
+    spread: str | None = None,
+    volatile: bool = False,
+    where: list[str],
+    settings: list[str],
+    payloads: list[bytes],
+    timeout: Duration | None = None,
+) -> Call[int]:
+    submit = partial(
+        _native.scope_supervise,
+        scope,
+        to_name(name, "name"),
+        _values.to_texts(children, "children"),
+        _values.to_texts(kinds, "kinds"),
+        to_name(strategy, "strategy"),
+        _values.to_count(restarts_max, "restarts_max"),
+        to_nanoseconds(period, "period"),
+        to_nanoseconds(backoff, "backoff"),
+        to_nanoseconds(backoff_max, "backoff_max"),
+        restarts,
+        tags,
+        "" if spread is None else to_name(spread, "spread"),
+        volatile,
+        where,
+        settings,
+        payloads,
+        to_nanoseconds(timeout, "timeout"),
+    )
+    return Call(submit, read_scope_group)
+
+
+def scope_replica_group(
+    scope: _native.Scope,
+    kind: str,
+    name: str,
+    size: int,
+    *,
+    tags: Iterable[str] | None = None,
+    spread: str | None = None,
+    volatile: bool = False,
+    where: str = "",
+    timeout: Duration | None = None,
+) -> Call[int]:
+    submit = partial(
+        _native.scope_replica_group,
+        scope,
+        to_name(kind, "kind"),
+        to_name(name, "name"),
+        _values.to_positive(size, "size"),
+        _values.to_texts(tags, "tags"),
+        "" if spread is None else to_name(spread, "spread"),
+        volatile,
+        to_name(where, "where"),
+        to_nanoseconds(timeout, "timeout"),
+    )
+    return Call(submit, read_scope_group)
+
+
+def scope_standby_group(
+    scope: _native.Scope,
+    kind: str,
+    name: str,
+    size: int,
+    *,
+    tags: Iterable[str] | None = None,
+    spread: str | None = None,
+    volatile: bool = False,
+    where: str = "",
+    timeout: Duration | None = None,
+) -> Call[int]:
+    submit = partial(
+        _native.scope_standby_group,
+        scope,
+        to_name(kind, "kind"),
+        to_name(name, "name"),
+        _values.to_positive(size, "size"),
+        _values.to_texts(tags, "tags"),
+        "" if spread is None else to_name(spread, "spread"),
+        volatile,
+        to_name(where, "where"),
+        to_nanoseconds(timeout, "timeout"),
+    )
+    return Call(submit, read_scope_group)
+
+
+def scope_fork_group(
+    scope: _native.Scope,
+    parent: str,
+    name: str,
+    size: int,
+    *,
+    tags: Iterable[str] | None = None,
+    spread: str | None = None,
+    volatile: bool = False,
+    where: str = "",
+    parent_life: int = 0,
+    timeout: Duration | None = None,
+) -> Call[int]:
+    submit = partial(
+        _native.scope_fork_group,
+        scope,
+        to_name(parent, "parent"),
+        to_name(name, "name"),
+        _values.to_positive(size, "size"),
+        _values.to_texts(tags, "tags"),
+        "" if spread is None else to_name(spread, "spread"),
+        volatile,
+        to_name(where, "where"),
+        parent_life,
+        to_nanoseconds(timeout, "timeout"),
+    )
+    return Call(submit, read_scope_group)
 
 
 def upgrade_hold(

@@ -1479,8 +1479,8 @@ def read_daemon_group(op: Op, /) -> tuple[str, str, int, str, int]:
 def read_daemon_group_list(op: Op, /) -> list[tuple[str, str, int, str, int]]:
     """(name, kind, size, failure, life)"""
 
-def read_daemon_member_list(op: Op, /) -> list[tuple[str, str, str, int, int, str]]:
-    """(name, host, phase, position, exits, last_exit)"""
+def read_daemon_member_list(op: Op, /) -> list[tuple[str, str, str, int, int, str, str]]:
+    """(name, host, phase, position, exits, last_exit, job)"""
 
 def read_daemon_exit_list(op: Op, /) -> list[tuple[str, str, str, int]]:
     """(name, reason, message, count)"""
@@ -1492,15 +1492,16 @@ def read_host_info(op: Op, /) -> tuple[str, str, int, str]:
     """(id, state, daemons, problem)"""
 
 def daemon_supervise(
-    node: Node, name: str, children: list[str], kinds: list[str], strategy: str, restarts_max: int, period_ns: int, backoff_ns: int, backoff_max_ns: int, restarts: list[str], tags: list[str], spread: str, is_volatile: bool, where: list[str], settings: list[str], timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, children: list[str], kinds: list[str], strategy: str, restarts_max: int, period_ns: int, backoff_ns: int, backoff_max_ns: int, restarts: list[str], tags: list[str], spread: str, is_volatile: bool, where: list[str], settings: list[str], payloads: list[bytes], timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Creates a supervisor, which starts the daemons NAME/CHILD in order and restarts them when they
     exit. A daemon's setting is shutdown_ns=N. A child with an empty kind and the setting strategy=NAME is
     a nested supervisor, which also takes restarts_max, period_ns, backoff_ns and backoff_max_ns; its
-    children follow it, named CHILD/OTHER. Result: read_daemon_group."""
+    children follow it, named CHILD/OTHER. A child whose first setting is job=json or job=bytes is a job,
+    which also takes attempts_max and attempt_timeout_ns. Result: read_daemon_group."""
 
 def daemon_supervisor_add(
-    node: Node, name: str, children: list[str], kinds: list[str], restarts: list[str], tags: list[str], where: list[str], settings: list[str], life: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, children: list[str], kinds: list[str], restarts: list[str], tags: list[str], where: list[str], settings: list[str], life: int, payloads: list[bytes], timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Adds children to a running supervisor, and waits until they run. CHILD/OTHER goes to the nested
     supervisor CHILD. Result: read_daemon_group."""
@@ -1573,7 +1574,8 @@ def daemon_group_stop(
 def daemon_link(
     node: Node, name: str, other: str, trap: bool, life: int, other_life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
-    """Links two daemons: when one exits for any reason but `normal`, so does the other."""
+    """Links two daemons: when one exits for any reason but `normal`, so does the other. JOB_ID.job names
+    a job."""
 
 def daemon_unlink(
     node: Node, name: str, other: str, life: int, other_life: int, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -1929,9 +1931,12 @@ def read_jobs_tick_list(op: Op, /) -> list[tuple[int]]:
 def read_jobs_hook_info_list(op: Op, /) -> list[tuple[str, str, bool, bytes]]:
     """(kind, name, members, prefix)"""
 
-def read_jobs_request_list(op: Op, /) -> list[tuple[int, bool, str, bytes, bool, int, bool, int, dict[str, str], bool, int, str, bool]]:
+def read_jobs_request_list(op: Op, /) -> list[tuple[int, bool, str, bytes, bool, int, bool, int, dict[str, str], bool, int, str, bool, bool, list[str], list[str], list[str]]]:
     """(token, cancel, id, payload, json, attempt, compensating, tick_ms, headers, ordered, handler,
-    defaults, strict)"""
+    defaults, strict, confined, allow, secrets, paths)"""
+
+def read_jobs_ticket(op: Op, /) -> tuple[str]:
+    """(text)"""
 
 def read_jobs_step(op: Op, /) -> tuple[str, bool, bool, bytes, bool, bool]:
     """(key, stop, recorded, data, json, skipped)"""
@@ -1943,7 +1948,7 @@ def read_jobs_action_list(op: Op, /) -> list[tuple[int, int, bytes, bool, str, s
     """(kind, command, data, json, text, key, number, attempt, alone, status, time_ms)"""
 
 def jobs_submit(
-    node: Node, kind: str, payloads: list[bytes], json: bool, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, delay_ns: int, dedup_id: str, after: list[str], headers: dict[str, str], headers_optional: bool, active_id: str, signal_name: str, signal_value: bytes, signal_json: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, payloads: list[bytes], json: bool, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, delay_ns: int, dedup_id: str, after: list[str], headers: dict[str, str], headers_optional: bool, active_id: str, signal_name: str, signal_value: bytes, signal_json: bool, allow: list[str], secrets: list[str], paths: list[str], confined: bool, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Submits one job per payload, all or none. Completes when they are durable. Result:
     read_jobs_submitted_list."""
@@ -2093,7 +2098,7 @@ def jobs_hooks(
     """Lists all hooks by kind and name. Result: read_jobs_hook_info_list."""
 
 def jobs_work(
-    node: Node, kind: str, concurrency: int, lease_ns: int, tags: list[str], workflow: bool, strict: bool, turns: bool, replay_always: bool, lenient: bool, replay_checks: str, defaults: str, retry_for_ns: int, failed_retention_ns: int, on_error: str, step_policy: str, step_attempts_max: int, step_backoff_ns: int, step_timeout_ns: int, step_cancel_grace_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, concurrency: int, lease_ns: int, tags: list[str], workflow: bool, strict: bool, turns: bool, replay_always: bool, lenient: bool, replay_checks: str, defaults: str, retry_for_ns: int, failed_retention_ns: int, on_error: str, step_policy: str, step_attempts_max: int, step_backoff_ns: int, step_timeout_ns: int, step_cancel_grace_ns: int, confines: bool, allow: list[str], timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Starts a worker for a kind. Result: take_jobs_worker."""
 
@@ -2127,6 +2132,13 @@ def jobs_worker_release(
 ) -> int:
     """Answers an attempt by handing its job back, for a handler that a shutdown interrupted. The attempt
     does not count. Does not wait, and ignores a request that has ended."""
+
+def jobs_worker_ticket(
+    jobs_worker: JobsWorker, token: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Makes a ticket with the permissions of a confined job. It ends with the attempt, and expires after
+    2 minutes, so call this again every minute. The node's own ticket needs `invite`. Result:
+    read_jobs_ticket."""
 
 def jobs_worker_drain(
     jobs_worker: JobsWorker, grace_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -3125,13 +3137,21 @@ def take_scope(op: Op, /) -> Scope: ...
 def read_scope_job(op: Op, /) -> tuple[str]:
     """(id)"""
 
+def read_scope_group(op: Op, /) -> tuple[int]:
+    """(life)"""
+
 def scope_open(
-    node: Node, lease_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, lease_ns: int, name: str, deadline_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Opens a scope. Result: take_scope."""
 
+def scope_open_inner(
+    scope: Scope, lease_ns: int, name: str, deadline_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Opens a scope that ends before this one. Result: take_scope."""
+
 def scope_submit(
-    scope: Scope, kind: str, payload: bytes, json: bool, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, delay_ns: int, dedup_id: str, after: list[str], headers: dict[str, str], headers_optional: bool, active_id: str, signal_name: str, signal_value: bytes, signal_json: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    scope: Scope, kind: str, payload: bytes, json: bool, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, delay_ns: int, dedup_id: str, after: list[str], headers: dict[str, str], headers_optional: bool, active_id: str, signal_name: str, signal_value: bytes, signal_json: bool, allow: list[str], secrets: list[str], paths: list[str], confined: bool, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Submits a job that is cancelled when the scope ends. It takes no `dedup_id`, and needs cluster
     version 4. Result: read_scope_job."""
@@ -3141,11 +3161,31 @@ def scope_spawn(
 ) -> Op:
     """Starts a daemon that is shut down and deleted when the scope ends."""
 
+def scope_supervise(
+    scope: Scope, name: str, children: list[str], kinds: list[str], strategy: str, restarts_max: int, period_ns: int, backoff_ns: int, backoff_max_ns: int, restarts: list[str], tags: list[str], spread: str, is_volatile: bool, where: list[str], settings: list[str], payloads: list[bytes], timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """As aspen_daemon_supervise, but it is stopped when the scope ends. Result: read_scope_group."""
+
+def scope_replica_group(
+    scope: Scope, kind: str, name: str, size: int, tags: list[str], spread: str, is_volatile: bool, where: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """As aspen_daemon_replica_group, but it is stopped when the scope ends. Result: read_scope_group."""
+
+def scope_standby_group(
+    scope: Scope, kind: str, name: str, size: int, tags: list[str], spread: str, is_volatile: bool, where: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """As aspen_daemon_standby_group, but it is stopped when the scope ends. Result: read_scope_group."""
+
+def scope_fork_group(
+    scope: Scope, parent: str, name: str, size: int, tags: list[str], spread: str, is_volatile: bool, where: str, parent_life: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """As aspen_daemon_fork_group, but it is stopped when the scope ends. Result: read_scope_group."""
+
 def scope_finish(
     scope: Scope, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
-    """Cancels the scope's jobs and waits for their handlers, and then shuts down and deletes its
-    daemons."""
+    """Ends its inner scopes, cancels its jobs and waits for their handlers, and then stops its daemons
+    and groups."""
 
 def read_store_info_list(op: Op, /) -> list[tuple[str, int, int, list[str]]]:
     """(name, id, replicas, nodes)"""

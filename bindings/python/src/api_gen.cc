@@ -3216,7 +3216,13 @@ py::tuple jobs_request_tuple(const aspen_jobs_request_t& from) {
                         to_python(from.payload, from.payload_size), to_python(from.json),
                         to_python(from.attempt), to_python(from.compensating), to_python(from.tick_ms),
                         to_python(from.headers, from.headers_count), to_python(from.ordered),
-                        to_python(from.handler), to_python(from.defaults), to_python(from.strict));
+                        to_python(from.handler), to_python(from.defaults), to_python(from.strict),
+                        to_python(from.confined), to_python(from.allow, from.allow_count),
+                        to_python(from.secrets, from.secrets_count), to_python(from.paths, from.paths_count));
+}
+
+py::tuple jobs_ticket_tuple(const aspen_jobs_ticket_t& from) {
+  return py::make_tuple(to_python(from.text));
 }
 
 py::tuple jobs_step_tuple(const aspen_jobs_step_t& from) {
@@ -3238,7 +3244,9 @@ Op jobs_submit(Node& node, const py::str& kind, const std::vector<py::bytes>& pa
                int64_t attempt_timeout_ns, int64_t retention_ns, int64_t delay_ns, const py::str& dedup_id,
                const std::vector<py::str>& after, const py::dict& headers, bool headers_optional,
                const py::str& active_id, const py::str& signal_name, const py::bytes& signal_value,
-               bool signal_json, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+               bool signal_json, const std::vector<py::str>& allow, const std::vector<py::str>& secrets,
+               const std::vector<py::str>& paths, bool confined, int64_t timeout_ns, Queue* queue,
+               uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_payloads = c_bytes_list(payloads);
   const auto c_json = static_cast<uint8_t>(json);
@@ -3257,6 +3265,10 @@ Op jobs_submit(Node& node, const py::str& kind, const std::vector<py::bytes>& pa
   const auto c_signal_name = c_text("signal_name", signal_name);
   const auto c_signal_value = std::string_view(signal_value);
   const auto c_signal_json = static_cast<uint8_t>(signal_json);
+  const auto c_allow = c_text_list("allow", allow);
+  const auto c_secrets = c_text_list("secrets", secrets);
+  const auto c_paths = c_text_list("paths", paths);
+  const auto c_confined = static_cast<uint8_t>(confined);
   const auto c_timeout_ns = timeout_ns;
   aspen_jobs_submit_options_t options;
   aspen_jobs_submit_options_init(&options, sizeof options);
@@ -3280,6 +3292,13 @@ Op jobs_submit(Node& node, const py::str& kind, const std::vector<py::bytes>& pa
   options.signal_value = c_signal_value.data();
   options.signal_value_size = c_signal_value.size();
   options.signal_json = c_signal_json;
+  options.allow = c_allow.data();
+  options.allow_count = c_allow.size();
+  options.secrets = c_secrets.data();
+  options.secrets_count = c_secrets.size();
+  options.paths = c_paths.data();
+  options.paths_count = c_paths.size();
+  options.confined = c_confined;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_jobs_submit(node.handle(), c_kind, c_payloads.data(), c_payloads.size(),
                                            c_json, &options, queue_of({queue, tag}), tag, &op);
@@ -3669,7 +3688,8 @@ Op jobs_work(Node& node, const py::str& kind, uint32_t concurrency, int64_t leas
              bool lenient, const py::str& replay_checks, const py::str& defaults, int64_t retry_for_ns,
              int64_t failed_retention_ns, const py::str& on_error, const py::str& step_policy,
              uint32_t step_attempts_max, int64_t step_backoff_ns, int64_t step_timeout_ns,
-             int64_t step_cancel_grace_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+             int64_t step_cancel_grace_ns, bool confines, const std::vector<py::str>& allow,
+             int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_concurrency = concurrency;
   const auto c_lease_ns = lease_ns;
@@ -3689,6 +3709,8 @@ Op jobs_work(Node& node, const py::str& kind, uint32_t concurrency, int64_t leas
   const auto c_step_backoff_ns = step_backoff_ns;
   const auto c_step_timeout_ns = step_timeout_ns;
   const auto c_step_cancel_grace_ns = step_cancel_grace_ns;
+  const auto c_confines = static_cast<uint8_t>(confines);
+  const auto c_allow = c_text_list("allow", allow);
   const auto c_timeout_ns = timeout_ns;
   aspen_jobs_work_options_t options;
   aspen_jobs_work_options_init(&options, sizeof options);
@@ -3712,6 +3734,9 @@ Op jobs_work(Node& node, const py::str& kind, uint32_t concurrency, int64_t leas
   options.step_backoff_ns = c_step_backoff_ns;
   options.step_timeout_ns = c_step_timeout_ns;
   options.step_cancel_grace_ns = c_step_cancel_grace_ns;
+  options.confines = c_confines;
+  options.allow = c_allow.data();
+  options.allow_count = c_allow.size();
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_jobs_work(node.handle(), c_kind, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_jobs_work");
@@ -3755,6 +3780,19 @@ int32_t jobs_worker_fail_traced(JobsWorker& jobs_worker, uint64_t token, const p
 int32_t jobs_worker_release(JobsWorker& jobs_worker, uint64_t token) {
   const auto c_token = token;
   return aspen_jobs_worker_release(jobs_worker.get(), c_token);
+}
+
+Op jobs_worker_ticket(JobsWorker& jobs_worker, uint64_t token, int64_t timeout_ns, Queue* queue,
+                      uint64_t tag) {
+  const auto c_token = token;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_jobs_worker_ticket(jobs_worker.get(), c_token, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_worker_ticket");
 }
 
 Op jobs_worker_drain(JobsWorker& jobs_worker, int64_t grace_ns, int64_t timeout_ns, Queue* queue,
@@ -5923,7 +5961,9 @@ Op scope_submit(Scope& scope, const py::str& kind, const py::bytes& payload, boo
                 int64_t attempt_timeout_ns, int64_t retention_ns, int64_t delay_ns, const py::str& dedup_id,
                 const std::vector<py::str>& after, const py::dict& headers, bool headers_optional,
                 const py::str& active_id, const py::str& signal_name, const py::bytes& signal_value,
-                bool signal_json, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                bool signal_json, const std::vector<py::str>& allow, const std::vector<py::str>& secrets,
+                const std::vector<py::str>& paths, bool confined, int64_t timeout_ns, Queue* queue,
+                uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_payload = std::string_view(payload);
   const auto c_json = static_cast<uint8_t>(json);
@@ -5942,6 +5982,10 @@ Op scope_submit(Scope& scope, const py::str& kind, const py::bytes& payload, boo
   const auto c_signal_name = c_text("signal_name", signal_name);
   const auto c_signal_value = std::string_view(signal_value);
   const auto c_signal_json = static_cast<uint8_t>(signal_json);
+  const auto c_allow = c_text_list("allow", allow);
+  const auto c_secrets = c_text_list("secrets", secrets);
+  const auto c_paths = c_text_list("paths", paths);
+  const auto c_confined = static_cast<uint8_t>(confined);
   const auto c_timeout_ns = timeout_ns;
   aspen_jobs_submit_options_t options;
   aspen_jobs_submit_options_init(&options, sizeof options);
@@ -5965,6 +6009,13 @@ Op scope_submit(Scope& scope, const py::str& kind, const py::bytes& payload, boo
   options.signal_value = c_signal_value.data();
   options.signal_value_size = c_signal_value.size();
   options.signal_json = c_signal_json;
+  options.allow = c_allow.data();
+  options.allow_count = c_allow.size();
+  options.secrets = c_secrets.data();
+  options.secrets_count = c_secrets.size();
+  options.paths = c_paths.data();
+  options.paths_count = c_paths.size();
+  options.confined = c_confined;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_scope_submit(scope.get(), c_kind, c_payload.data(), c_payload.size(), c_json,
                                             &options, queue_of({queue, tag}), tag, &op);
@@ -6118,7 +6169,8 @@ Op scope_standby_group(Scope& scope, const py::str& kind, const py::str& name, u
 
 Op scope_fork_group(Scope& scope, const py::str& parent, const py::str& name, uint32_t size,
                     const std::vector<py::str>& tags, const py::str& spread, bool is_volatile,
-                    const py::str& where, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                    const py::str& where, uint64_t parent_life, int64_t timeout_ns, Queue* queue,
+                    uint64_t tag) {
   const auto c_parent = c_text("parent", parent);
   const auto c_name = c_text("name", name);
   const auto c_size = size;
@@ -6126,6 +6178,7 @@ Op scope_fork_group(Scope& scope, const py::str& parent, const py::str& name, ui
   const auto c_spread = c_text("spread", spread);
   const auto c_is_volatile = static_cast<uint8_t>(is_volatile);
   const auto c_where = c_text("where", where);
+  const auto c_parent_life = parent_life;
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_group_options_t options;
   aspen_daemon_group_options_init(&options, sizeof options);
@@ -6135,6 +6188,7 @@ Op scope_fork_group(Scope& scope, const py::str& parent, const py::str& name, ui
   options.spread = c_spread;
   options.is_volatile = c_is_volatile;
   options.where = c_where;
+  options.parent_life = c_parent_life;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_scope_fork_group(scope.get(), c_parent, c_name, c_size, &options,
                                                 queue_of({queue, tag}), tag, &op);
@@ -6836,6 +6890,7 @@ void bind_api(py::module_& module) {
   module.def("read_jobs_tick_list", &read_records<aspen_op_jobs_tick_list, jobs_tick_tuple>);
   module.def("read_jobs_hook_info_list", &read_records<aspen_op_jobs_hook_info_list, jobs_hook_info_tuple>);
   module.def("read_jobs_request_list", &read_records<aspen_op_jobs_request_list, jobs_request_tuple>);
+  module.def("read_jobs_ticket", &read_record<aspen_op_jobs_ticket, jobs_ticket_tuple>);
   module.def("read_jobs_step", &read_record<aspen_op_jobs_step, jobs_step_tuple>);
   module.def("read_jobs_compensation", &read_record<aspen_op_jobs_compensation, jobs_compensation_tuple>);
   module.def("read_jobs_action_list", &read_records<aspen_op_jobs_action_list, jobs_action_tuple>);
@@ -6871,6 +6926,7 @@ void bind_api(py::module_& module) {
   module.def("jobs_worker_fail", &unpacked<jobs_worker_fail>);
   module.def("jobs_worker_fail_traced", &unpacked<jobs_worker_fail_traced>);
   module.def("jobs_worker_release", &unpacked<jobs_worker_release>);
+  module.def("jobs_worker_ticket", &unpacked<jobs_worker_ticket>);
   module.def("jobs_worker_drain", &unpacked<jobs_worker_drain>);
   module.def("jobs_worker_progress", &unpacked<jobs_worker_progress>);
   module.def("jobs_worker_log", &unpacked<jobs_worker_log>);

@@ -28,6 +28,19 @@ def test_a_job_reports_its_result_progress_and_log(node):
     assert [(kind.name, kind.succeeded) for kind in node.jobs.kinds()] == [("double", 2)]
 
 
+def test_a_handler_in_the_process_gets_no_job_with_rights(embedded):
+    jobs = embedded.jobs
+    confined = [jobs.submit("k", allow=["kv-read:ci/"], secrets=["PW=prod/db"], paths=["/srv:rw"], tags=["a"])]
+    confined += jobs.submit_many("k", [1, 2], allow=[])
+    with jobs.worker("k", lambda payload: payload, tags=["a"]):
+        assert jobs.submit("k", 3).result(WAIT) == 3
+        assert [(job.info().state, list(job.info().tags)) for job in confined[:2]] == [("ready", ["a"]), ("ready", [])]
+    with pytest.raises(aspen.InvalidArgument, match="VARIABLE=VAULT/NAME"):
+        jobs.submit("k", secrets=["prod/db"])
+    with pytest.raises(aspen.LimitExceeded, match="17 paths"):
+        jobs.submit("k", paths=["/a"] * 17)
+
+
 def test_a_failed_job_is_inspectable_and_fails_its_dependents(embedded):
     def fail(permanent):
         raise (aspen.PermanentError if permanent else ValueError)("no")

@@ -2994,6 +2994,10 @@ struct JobsRequest {
   uint64_t handler{};      // for aspen_set_origin
   std::string defaults{};  // of a workflow: the release whose defaults its run has
   bool strict{};           // whether this run is, by the worker's options or else by those defaults
+  bool confined{};         // the job may get only the rights below; 0 unless the worker `confines`
+  Strings allow{};         // its permissions, which the submitter and the worker allow
+  Strings secrets{};       // each VARIABLE=VAULT/NAME, which they allow too
+  Strings paths{};         // each PATH or PATH:rw; the handler must refuse those that it does not grant
 };
 
 template <>
@@ -3011,9 +3015,24 @@ struct detail::From<JobsRequest> {
             static_cast<bool>(c.ordered),
             c.handler,
             c.defaults,
-            static_cast<bool>(c.strict)};
+            static_cast<bool>(c.strict),
+            static_cast<bool>(c.confined),
+            to_text_list(c.allow, c.allow_count),
+            to_text_list(c.secrets, c.secrets_count),
+            to_text_list(c.paths, c.paths_count)};
   }
   static constexpr auto list = aspen_op_jobs_request_list;
+};
+
+// The ticket of an attempt.
+struct JobsTicket {
+  std::string text{};
+};
+
+template <>
+struct detail::From<JobsTicket> {
+  static JobsTicket convert(const aspen_jobs_ticket_t& c) { return {c.text}; }
+  static JobsTicket read(aspen_op_t* op) { return convert(*aspen_op_jobs_ticket(op)); }
 };
 
 // What a workflow does at a step. With neither `stop` nor `recorded`, run the step and record it.
@@ -3159,6 +3178,10 @@ struct JobsSubmitOptions {
   std::string signal_name{};   // the name of a signal that the returned job gets in the same write
   std::string signal_value{};  // that signal's value
   bool signal_json{};          // that value is a JSON document
+  Strings allow{};             // the job's permissions, as for a ticket; rights need cluster version 6
+  Strings secrets{};           // its secrets, each VARIABLE=VAULT/NAME
+  Strings paths{};             // its paths, each PATH or PATH:rw
+  bool confined{};             // the job gets only those rights, even if all three lists are empty
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<JobsSubmitOptions> = true;
@@ -3187,6 +3210,13 @@ inline aspen_jobs_submit_options_t jobs_submit_options(Arguments& in, const Jobs
   c.signal_value = detail::data(options.signal_value);
   c.signal_value_size = options.signal_value.size();
   c.signal_json = options.signal_json;
+  c.allow = in.text_list(options.allow);
+  c.allow_count = options.allow.size();
+  c.secrets = in.text_list(options.secrets);
+  c.secrets_count = options.secrets.size();
+  c.paths = in.text_list(options.paths);
+  c.paths_count = options.paths.size();
+  c.confined = options.confined;
   return c;
 }
 }  // namespace detail
@@ -3308,6 +3338,8 @@ struct JobsWorkOptions {
   Duration step_backoff{};       // before its second try; 0: 1 s
   Duration step_timeout{};       // of each try; 0: none
   Duration step_cancel_grace{};  // for how long any step may go on after a cancel; 0: as the defaults say
+  bool confines{};               // it runs each job in a sandbox, and so also gets jobs with rights
+  Strings allow{};  // the most permissions that such a job may ask for, with kv-read for its secrets
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<JobsWorkOptions> = true;
@@ -3336,6 +3368,9 @@ inline aspen_jobs_work_options_t jobs_work_options(Arguments& in, const JobsWork
   c.step_backoff_ns = options.step_backoff.count();
   c.step_timeout_ns = options.step_timeout.count();
   c.step_cancel_grace_ns = options.step_cancel_grace.count();
+  c.confines = options.confines;
+  c.allow = in.text_list(options.allow);
+  c.allow_count = options.allow.size();
   return c;
 }
 }  // namespace detail
@@ -5639,6 +5674,16 @@ class JobsWorker : public detail::Handle<aspen_jobs_worker_t, aspen_jobs_worker_
   // Answers an attempt by handing its job back, for a handler that a shutdown interrupted. The attempt does
   // not count. Does not wait, and ignores a request that has ended.
   void release(uint64_t token) const { detail::check(aspen_jobs_worker_release(handle(), token)); }
+
+  // Makes a ticket with the permissions of a confined job. It ends with the attempt, and expires after 2
+  // minutes, so call this again every minute. The node's own ticket needs `invite`. Errors: FENCED,
+  // PERMISSION_DENIED.
+  Op<JobsTicket> ticket(uint64_t token, const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::jobs_options(in, options);
+      return aspen_jobs_worker_ticket(handle(), token, &c, nullptr, 0, op);
+    });
+  }
 
   // Closes the worker, and waits up to `grace_ns` for the answers of its attempts. Then it hands the
   // remaining jobs back, without counting their attempts, asks those attempts to stop, and completes with

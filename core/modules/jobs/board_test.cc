@@ -284,7 +284,7 @@ TEST_F(BoardTest, OnlyAWorkerWithALabelGetsHeaders) {
   };
   EXPECT_FALSE(take_reply({"gpu"}).headers);
   Reply reply = take_reply({" shop.py", "gpu"});
-  attach_details(reply.headers, reply.terms, reply.outcomes.at(0).deliveries);
+  attach_details(reply.headers, reply.terms, reply.rights, reply.outcomes.at(0).deliveries);
   EXPECT_EQ(reply.outcomes.at(0).deliveries.at(0).headers, *both.headers);
   both.headers->push_back({"tenant", "twice"});
   EXPECT_THAT(refusal(both), HasSubstr("given twice"));

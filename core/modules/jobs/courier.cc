@@ -36,7 +36,8 @@ void lose_reply(const std::vector<CallPtr>& calls, Result<board::Reply>& reply) 
 }
 
 void drop_optional_headers(Call& call) {
-  if (auto* submit = std::get_if<board::Submit>(&call.operation); submit != nullptr && call.headers_optional)
+  if (auto* submit = std::get_if<board::Submit>(&call.operation);
+      submit != nullptr && call.headers_optional && !submit->rights)
     submit->headers.reset();
 }
 
@@ -117,7 +118,7 @@ rt::Task<Result<board::Reply>> Courier::exchange(rt::Cx& cx, board::Batch batch)
   if (reply.outcomes.size() != count)
     co_return fail(Code::PROTOCOL, "the job reply does not match the request");
   for (board::Outcome& outcome : reply.outcomes)
-    board::attach_details(reply.headers, reply.terms, outcome.deliveries);
+    board::attach_details(reply.headers, reply.terms, reply.rights, outcome.deliveries);
   co_return reply;
 }
 

@@ -10,6 +10,7 @@
 #include "core/modules/jobs/jobs.h"
 #include "core/modules/jobs/large_results.h"
 #include "core/modules/queue/capacity.h"
+#include "core/modules/revocation/leased_ticket.h"
 
 namespace aspen::jobs {
 namespace {
@@ -148,9 +149,11 @@ constexpr module::Limit kLimits[] = {
 module::Made make_jobs_module(const module::Wiring& wiring) {
   return std::make_unique<Jobs>(
       wiring.context, wiring.get<coord::Client>(), wiring.get<blob::Blobs>(),
-      Jobs::Options{wiring.node.options().tags, wiring.node.holds_default_store(),
-                    [&modules = wiring.node.modules()] { return &modules.get<module::RecordedCalls>(); },
-                    wiring.node.options().defaults, coord::capacity_of(wiring.node)});
+      Jobs::Options{
+          wiring.node.options().tags, wiring.node.holds_default_store(),
+          [&modules = wiring.node.modules()] { return &modules.get<module::RecordedCalls>(); },
+          wiring.node.options().defaults, coord::capacity_of(wiring.node),
+          [&modules = wiring.node.modules()] { return &modules.get<revocation::LeasedTickets>(); }});
 }
 
 std::optional<module::AuditEvent> audit_hook(const kv::Op& change) {

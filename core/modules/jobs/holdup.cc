@@ -67,6 +67,12 @@ rt::Task<Result<std::string>> explain_ready(rt::Cx& cx, module::SystemStore& sto
     co_return fmt::format("it is ready, but kind {0} is paused; run `aspen job resume {0}`", kind);
   if (state.workers == 0) co_return fmt::format("it is ready, but kind {} has no worker; start one", kind);
   const uint64_t running = state.count(board::Status::running);
+  if (tags.erase(std::string(board::kRightsTag)) > 0 && (header.waiters > 0 || running == 0)) {
+    co_return fmt::format(
+        "it is ready, but no free worker {}can enforce its rights; start `aspen worker`, or deploy a "
+        "WebAssembly module",
+        tags.empty() ? "" : fmt::format("has its tags {} and ", fmt::join(tags, ", ")));
+  }
   if (!tags.empty() && (header.waiters > 0 || running == 0))
     co_return fmt::format("it is ready, but no free worker has its tags {}", fmt::join(tags, ", "));
   if (header.waiters > 0 && state.ready_runs() > 0)

@@ -12,11 +12,13 @@ namespace {
 using board::Status;
 
 Info describe_job(const std::string& kind, const board::JobRow& job) {
+  std::vector<std::string> tags(job.policy.tags.begin(), job.policy.tags.end());
+  std::erase(tags, board::kRightsTag);
   return {.id = board::JobRef{kind, job.id}.to_string(),
           .kind = kind,
           .state = board::kStatusNames[static_cast<size_t>(job.status)],
           .priority = int64_t{job.policy.rank} - board::kPriorityMax,
-          .tags = {job.policy.tags.begin(), job.policy.tags.end()},
+          .tags = std::move(tags),
           .attempt = job.attempt,
           .attempts_max = job.policy.attempts_max,
           .steps = job.steps,

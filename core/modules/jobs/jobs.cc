@@ -53,6 +53,27 @@ Result<> add_headers(board::Operation& operation, const SubmitOptions& options) 
   return {};
 }
 
+// Requires: `operation` is a Submit that is within its limits.
+Result<> add_rights(board::Operation& operation, const SubmitOptions& options,
+                    const module::Context& context) {
+  if (!options.confined && options.allow.empty() && options.secrets.empty() && options.paths.empty())
+    return {};
+  auto& submit = std::get<board::Submit>(operation);
+  const board::Rights& rights = submit.rights.emplace(options.allow, options.secrets, options.paths);
+  // The leader checks this too, but its refusal would fail the other operations of the same batch.
+  ASPEN_CHECK(board::require_rights(context.identity.membership, rights,
+                                    context.named != nullptr ? context.named->name : "", "submitter's"));
+  if (submit.policy.tags.size() >= board::kTagsMax)
+    return fail(Code::LIMIT_EXCEEDED, "a job with rights has at most {} tags", board::kTagsMax - 1);
+  submit.policy.tags.emplace(board::kRightsTag);
+  if (!submit.headers) submit.headers.emplace();
+  submit.address.emplace();
+  if (board::Weight().add(operation)) return {};
+  return fail(Code::LIMIT_EXCEEDED,
+              "{} jobs with {} bytes of rights each are too many for one call; split it",
+              submit.payloads.size(), rights.bytes());
+}
+
 }  // namespace
 
 struct Jobs::State {
@@ -209,6 +230,7 @@ module::Ordered<std::vector<Submitted>> Jobs::submit(const std::string& kind, st
           count, dependencies, board::kBatchJobsMax, board::kDependenciesMax);
     }
     ASPEN_CHECK(add_headers(operation, options));
+    ASPEN_CHECK(add_rights(operation, options, context_));
     if (!options.active_id.empty() || !options.signal_name.empty())
       return submit_addressed(kind, std::move(operation), options);
     if (options.owner != nullptr)
@@ -293,6 +315,9 @@ rt::Task<Result<uint64_t>> Jobs::work(rt::Cx& cx, std::string kind, WorkerOption
   ASPEN_CO_CHECK(check_value(defaults::kOnError, options.on_error));
   ASPEN_CO_CHECK(check_value(defaults::kStepPolicy, options.step_policy));
   ASPEN_CO_CHECK(check_policy(options.steps()));
+  ASPEN_CO_CHECK(crypto::parse_allow(options.allow));
+  if (options.confines && options.workflow)
+    co_return aspen::fail(Code::INVALID_ARGUMENT, "a workflow cannot be confined; leave out `confines`");
   if (options.strict && options.lenient)
     co_return aspen::fail(Code::INVALID_ARGUMENT, "the worker is both strict and lenient; set one of them");
   if (options.concurrency > board::kBatchJobsMax)
@@ -316,9 +341,9 @@ rt::Task<Result<uint64_t>> Jobs::work(rt::Cx& cx, std::string kind, WorkerOption
   if (state_->workers.size() >= kWorkersMax)
     co_return aspen::fail(Code::LIMIT_EXCEEDED, "this node has {} job workers; close some", kWorkersMax);
   ASPEN_CO_TRY(auto line, courier(kind));
-  auto worker =
-      std::make_shared<Worker>(Worker::Services{context_, client_, blobs_, state_->counters, options_.actors},
-                               std::move(line), std::move(kind), std::move(options));
+  auto worker = std::make_shared<Worker>(
+      Worker::Services{context_, client_, blobs_, state_->counters, options_.actors, options_.tickets},
+      std::move(line), std::move(kind), std::move(options));
   ASPEN_CO_CHECK(co_await worker->open(cx));
   const uint64_t id = ++state_->last_worker;
   auto task = context_.background.spawn("job worker", [this, id, worker](rt::Cx& own) -> rt::Task<Result<>> {
@@ -360,6 +385,14 @@ void Jobs::fail_traced(uint64_t worker, uint64_t token, std::string error, const
 
 void Jobs::release(uint64_t worker, uint64_t token) {
   if (Worker* found = find_worker(worker)) found->release(token);
+}
+
+rt::Task<Result<AttemptTicket>> Jobs::ticket(rt::Cx& cx, uint64_t worker, uint64_t token) {
+  Worker* found = find_worker(worker);
+  if (found == nullptr) co_return aspen::fail(code::FENCED, "the worker has ended");
+  ASPEN_CO_TRY(const auto leased, found->ticket(token));
+  ASPEN_CO_TRY(std::string text, co_await leased->issue(cx));
+  co_return AttemptTicket{std::move(text)};
 }
 
 void Jobs::progress(uint64_t worker, uint64_t token, uint32_t percent, std::string note) {

@@ -19,6 +19,10 @@ namespace aspen::blob {
 class Blobs;
 }
 
+namespace aspen::revocation {
+class LeasedTickets;
+}
+
 namespace aspen::jobs {
 
 class Courier;
@@ -28,11 +32,12 @@ class Worker;
 class Jobs final : public module::Module, public module::Belongings, public module::Inspected {
  public:
   struct Options {
-    std::vector<std::string> tags;                        // of the node, which all its workers have
-    bool has_replica = false;                             // then status() has the counts of all kinds
-    std::function<module::RecordedCalls*()> actors = {};  // once all modules are made
-    Defaults defaults = {};                               // of the node
-    std::function<uint64_t()> capacity = {};              // with a replica
+    std::vector<std::string> tags;                             // of the node, which all its workers have
+    bool has_replica = false;                                  // then status() has the counts of all kinds
+    std::function<module::RecordedCalls*()> actors = {};       // once all modules are made
+    Defaults defaults = {};                                    // of the node
+    std::function<uint64_t()> capacity = {};                   // with a replica
+    std::function<revocation::LeasedTickets*()> tickets = {};  // once all modules are made
   };
 
   Jobs(const module::Context& context, coord::Client& client, blob::Blobs& blobs, Options options);
@@ -57,6 +62,7 @@ class Jobs final : public module::Module, public module::Belongings, public modu
   void fail_traced(uint64_t worker, uint64_t token, std::string error, const std::string& trace, bool logged,
                    bool permanent);
   void release(uint64_t worker, uint64_t token);
+  rt::Task<Result<AttemptTicket>> ticket(rt::Cx& cx, uint64_t worker, uint64_t token);
   void progress(uint64_t worker, uint64_t token, uint32_t percent, std::string note);
   void log(uint64_t worker, uint64_t token, const std::string& text);
   module::Ordered<StepState> begin_step(uint64_t worker, uint64_t token, const std::string& name,

@@ -41,6 +41,8 @@ struct SubmitOptions {
   std::string signal_name = {};
   Bytes signal_value = {};
   bool signal_json = false;
+  std::vector<std::string> allow = {}, secrets = {}, paths = {};
+  bool confined = false;
   coord::Hold* owner = nullptr;  // see owned.h
   const board::OwnInScope* scope = nullptr;
 };
@@ -99,6 +101,8 @@ struct WorkerOptions {
   DurationNs step_backoff = 0;
   DurationNs step_timeout = 0;
   DurationNs step_cancel_grace = 0;
+  bool confines = false;
+  std::vector<std::string> allow = {};
 
   HookOptions steps() const {
     return {.attempts_max = step_attempts_max, .backoff = step_backoff, .attempt_timeout = step_timeout};
@@ -191,6 +195,12 @@ struct Request {
   uint64_t handler = 0;
   std::string defaults = {};
   bool strict = false;
+  bool confined = false;
+  std::vector<std::string> allow = {}, secrets = {}, paths = {};
+};
+
+struct AttemptTicket {
+  std::string text;
 };
 
 struct WaitInfo {

@@ -70,6 +70,8 @@ rt::Task<Result<>> Worker::open(rt::Cx& cx) {
   ASPEN_CO_TRY(std::unique_ptr<coord::Hold> hold, co_await services_.client.hold(cx, options_.lease));
   const module::Identity& self = services_.context.identity;
   board::Open offer{self.id(), {options_.tags.begin(), options_.tags.end()}, options_.workflow};
+  if (options_.confines && offer.tags.size() + 1 < board::kWorkerTagsMax)
+    offer.tags.emplace(board::kRightsTag);
   if (offer.tags.size() < board::kWorkerTagsMax)
     offer.tags.insert(' ' + module::describe(self.id(), self.process));  // Open::label
   if (offer.tags.size() + 1 < board::kWorkerTagsMax) {
@@ -187,7 +189,7 @@ rt::Task<Result<std::vector<board::Delivery>>> Worker::await_take(rt::Cx& cx) {
   }
   if (!grant || !*grant) co_return std::vector<board::Delivery>();
   ASPEN_CO_TRY(board::Grant handed, codec::decode<board::Grant>(**grant, "job grant"));
-  board::attach_details(handed.headers, handed.terms, handed.deliveries);
+  board::attach_details(handed.headers, handed.terms, handed.rights, handed.deliveries);
   co_return std::move(handed.deliveries);
 }
 
@@ -228,6 +230,11 @@ void Worker::accept(board::Delivery delivery) {
           .try_emplace(token, Attempt{hold_->id(), std::move(delivery), services_.context.executor.now()})
           .first->second;
   attempt.unannounced = std::move(request);
+  if (attempt.delivery.rights) {
+    if (const Result<> allowed = check_rights(attempt); !allowed)
+      return finish(token, {.ending = board::Ending::rejection, .text = allowed.error().message});
+    grant_rights(attempt);
+  }
   if (options_.turns) {
     attempt.run = Run::make(*this, attempt.delivery);
   } else {
@@ -286,6 +293,7 @@ rt::Task<Result<>> Worker::follow_revocations(rt::Cx& cx) {
 void Worker::revoke(uint64_t token) {
   Attempt* attempt = find(token);
   if (attempt == nullptr || std::exchange(attempt->revoked, true)) return;
+  if (attempt->ticket != nullptr) end_ticket(*attempt, nullptr);
   if (attempt->unannounced ||
       std::erase_if(requests_, [token](const Request& unseen) { return unseen.token == token; }) > 0)
     return finish(token, {.ending = board::Ending::release});
@@ -374,7 +382,7 @@ void Worker::on_write(uint64_t token) {
 }
 
 void Worker::finish(uint64_t token, board::Finish how) {
-  const auto attempt = attempts_.extract(token);
+  auto attempt = attempts_.extract(token);
   if (!attempt) return;
   if (attempt.mapped().run != nullptr) attempt.mapped().run->fence();
   if (!attempt.mapped().has_written)
@@ -384,9 +392,18 @@ void Worker::finish(uint64_t token, board::Finish how) {
   how.worker = attempt.mapped().worker;
   how.receipt = attempt.mapped().delivery.receipt;
   ++unrecorded_;
+  const DurationNs retention = attempt.mapped().delivery.retention;
+  if (attempt.mapped().ticket == nullptr) return send_finish(std::move(how), retention);
+  // The ticket ends first, so it no longer works for whoever sees the attempt's outcome.
+  end_ticket(attempt.mapped(), [self = shared_from_this(), how = std::move(how), retention]() mutable {
+    self->send_finish(std::move(how), retention);
+  });
+}
+
+void Worker::send_finish(board::Finish how, DurationNs retention) {
   const CallPtr call = courier_->send(std::move(how));
   call->then = [weak = weak_from_this(), sent = std::weak_ptr(call),
-                retention = attempt.mapped().delivery.retention](const board::Outcome& outcome) {
+                retention](const board::Outcome& outcome) {
     const std::shared_ptr<Worker> self = weak.lock();
     if (self == nullptr) return;
     if (const auto& done = std::get<board::Finish>(sent.lock()->operation);

@@ -10,6 +10,7 @@
 #include "core/modules/jobs/courier.h"
 #include "core/modules/jobs/runs/rules.h"
 #include "core/modules/jobs/unordered/replay.h"
+#include "core/modules/revocation/leased_ticket.h"
 
 namespace aspen::blob {
 class Blobs;
@@ -35,6 +36,7 @@ class Worker : public std::enable_shared_from_this<Worker> {
     blob::Blobs& blobs;
     WorkerCounters& counters;
     std::function<module::RecordedCalls*()> actors;
+    std::function<revocation::LeasedTickets*()> tickets = {};
   };
 
   // `options` has no defaults left.
@@ -72,6 +74,9 @@ class Worker : public std::enable_shared_from_this<Worker> {
   void release(uint64_t token);
   void progress(uint64_t token, uint32_t percent, std::string note);
   void log(uint64_t token, std::string_view text);
+
+  // In confinement.cc. Errors: FENCED; INVALID_ARGUMENT if the job asks for no permission.
+  Result<std::shared_ptr<revocation::LeasedTicket>> ticket(uint64_t token);
 
   // In unordered/steps.cc.
   module::Ordered<StepState> begin_step(uint64_t token, const std::string& name, board::StepRole role);
@@ -138,6 +143,7 @@ class Worker : public std::enable_shared_from_this<Worker> {
     std::shared_ptr<Run> run = {};
     std::optional<Request> unannounced = {};
     RunRules rules = {};
+    std::shared_ptr<revocation::LeasedTicket> ticket = {};
   };
   struct ParkedAttempt {
     board::Accuse accusation;
@@ -156,6 +162,7 @@ class Worker : public std::enable_shared_from_this<Worker> {
   void revoke(uint64_t token);
   Attempt* find(uint64_t token);
   void pin_again(std::string digest, DurationNs retention) const;
+  void send_finish(board::Finish how, DurationNs retention);
   void on_finished(const Result<>& recorded);
   // Waits for a Finish or a Record, and sends it again while a quota refuses it.
   rt::Task<Result<>> await_recorded(rt::Cx& cx, CallPtr call);
@@ -190,6 +197,13 @@ class Worker : public std::enable_shared_from_this<Worker> {
   rt::Task<Result<std::optional<board::Mail>>> receive(rt::Cx& cx, uint64_t token, StepState step,
                                                        std::string mailbox, DurationNs timeout);
   rt::Task<Result<StepState>> copy_result(rt::Cx& cx, uint64_t token, std::string child, board::Mail mail);
+
+  // In confinement.cc. The first two require an attempt with rights.
+  Result<> check_rights(const Attempt& attempt) const;
+  // Puts the rights into the attempt's request, and fails the job if its submitter is revoked later.
+  void grant_rights(Attempt& attempt);
+  void end_ticket(Attempt& attempt, std::move_only_function<void()> then);
+  std::string store_name() const;
 
   // In deadlock.cc.
   bool is_stuck() const;

@@ -27,6 +27,8 @@ class Host {
   virtual void cut_off() = 0;
   // As module::Host says.
   virtual Result<> take_new_ticket(const std::function<Result<>(const crypto::Membership&)>& is_wanted) = 0;
+  // The text of the ticket that the node was opened with, or has taken since.
+  virtual std::string own_ticket() const = 0;
   // The modules with that role.
   virtual std::vector<module::Belongings*> belongings() = 0;
 
@@ -46,6 +48,8 @@ class Host {
   // Of the system keyspace, as far as it is applied here.
   virtual Result<kv::GetReply> get(const kv::GetRequest& request) const = 0;
   virtual Result<kv::RangeReply> range(const kv::RangeRequest& request) const = 0;
+  // False also if its grant has not been applied here yet.
+  virtual bool has_ended(kv::LeaseId lease) const = 0;
   // Waits until everything committed before the call is applied here.
   virtual rt::Task<Result<>> catch_up(rt::Cx& cx) = 0;
   // Makes what is applied survive a crash.

@@ -24,6 +24,7 @@ class RevocationHost final : public revocation::Host {
   Result<> take_new_ticket(const module::Host::TicketCheck& is_wanted) override {
     return node_.take_new_ticket(is_wanted);
   }
+  std::string own_ticket() const override { return node_.options().ticket; }
   std::vector<module::Belongings*> belongings() override {
     std::vector<module::Belongings*> all;
     for (const auto& one : node_.modules().all()) {
@@ -76,6 +77,12 @@ class RevocationHost final : public revocation::Host {
   Result<kv::RangeReply> range(const kv::RangeRequest& request) const override {
     ASPEN_CHECK(check_state());
     return replica().machine().range(request, kv::Keyspace::system);
+  }
+  // A lease's id is the index of its grant.
+  bool has_ended(kv::LeaseId lease) const override {
+    if (!check_state() || applied() < lease) return false;
+    const Result<kv::Lease> found = replica().machine().lease(lease, kv::Keyspace::system);
+    return !found && found.error().code == Code::NOT_FOUND;
   }
   rt::Task<Result<>> catch_up(rt::Cx& cx) override {
     ASPEN_CO_CHECK(check_state());

@@ -1,5 +1,6 @@
 #include "core/modules/revocation/revocations.h"
 
+#include "core/base/mutant.h"
 #include "core/base/printable.h"
 #include "core/base/reason.h"
 #include "core/kv/cluster_versions.h"
@@ -79,6 +80,9 @@ class RevocationDriver final : public Revocations {
                                [this](const std::string& id) { return list_.stops_work(id); });
   }
   size_t revocation_count() const override { return list_.size(); }
+  std::shared_ptr<LeasedTicket> make_leased(crypto::AllowList allow, DurationNs ttl) override {
+    return make_leased_ticket(context_, [this] { return host_->own_ticket(); }, std::move(allow), ttl);
+  }
 
   Result<> activate() override {
     context_.background.spawn("revocations", [this](rt::Cx& cx) { return run(cx); });
@@ -114,6 +118,8 @@ class RevocationDriver final : public Revocations {
   Result<> load_list();
   rt::Task<Result<>> save_list(rt::Cx& cx);
   void enforce();
+  void enforce_leases();
+  std::optional<std::string> ended_ticket(const crypto::Membership& ticket) const;
   void spread();
   rt::Task<Result<>> compare_lists(rt::Cx& cx, NodeId node, DurationNs time);
   std::optional<std::string> own_revocation();
@@ -129,6 +135,7 @@ class RevocationDriver final : public Revocations {
   Ledger ledger_;
   Responder responder_;
   std::map<NodeId, Neighbour> neighbours_;  // connected peers
+  std::set<NodeId> leased_;                 // connected peers whose tickets end with a lease
   std::optional<Refusal> refusal_;
   Result<> access_;
   uint64_t lists_refused_ = 0;
@@ -182,6 +189,7 @@ rt::Task<Result<>> RevocationDriver::run(rt::Cx& cx) {
     if (host_->is_data_member() && list_.size() > saved_.value_or(0)) (void)co_await save_list(cx);
     if (!is_client()) {
       if (host_->has_replica()) ledger_.tick();
+      enforce_leases();
       const WallNs now = wall_now();
       if (const int64_t stage = expiry_stage(not_after, now); std::exchange(logged, stage) < stage) {
         log(now < not_after ? LogLevel::warn : LogLevel::error, "{}", expiry_notice(not_after, now));
@@ -210,6 +218,10 @@ Result<> RevocationDriver::admit(const NodeId& peer, const crypto::Membership& t
     if (dialed) return fail(Code::UNAVAILABLE, "{}", was_revoked(*id));
     return fail(Code::PERMISSION_DENIED, "{}", refusal_text(*id));
   }
+  if (const auto id = ended_ticket(ticket)) {
+    return fail(dialed ? Code::UNAVAILABLE : Code::PERMISSION_DENIED,
+                "{}; it was made for an attempt of a job, which has ended", was_revoked(*id));
+  }
   if (access_ || is_member(peer)) return {};
   return fail(Code::UNAVAILABLE, "node {} has lost its access to the network",
               context_.identity.id().short_string());
@@ -219,12 +231,30 @@ void RevocationDriver::enforce() {
   for (net::Connection* connection : context_.peers.open_connections()) connection_began(*connection);
 }
 
+std::optional<std::string> RevocationDriver::ended_ticket(const crypto::Membership& ticket) const {
+  if (!host_->has_replica() || ASPEN_MUTANT("job-ticket-outlives-attempt")) return std::nullopt;
+  for (size_t i = 0; i + 1 < ticket.links.size(); ++i) {
+    const kv::LeaseId lease = lease_of(ticket.links[i]);
+    if (lease != 0 && host_->has_ended(lease)) return revocation::author_of(ticket).tickets[i];
+  }
+  return std::nullopt;
+}
+
+void RevocationDriver::enforce_leases() {
+  for (const NodeId& peer : std::exchange(leased_, {})) {
+    if (net::Connection* connection = context_.peers.find_open(peer)) connection_began(*connection);
+  }
+}
+
 // Checked again here, because the list may have grown since the peer's hello.
 void RevocationDriver::connection_began(net::Connection& connection) {
   stirred_.notify_all();
   if (const Result<> admitted = admit(connection.peer(), connection.membership(), true); !admitted) {
     return connection.close(Code::CONNECTION_LOST, admitted.error().message);
   }
+  const auto is_leased = [](const crypto::Membership::Link& link) { return lease_of(link) != 0; };
+  if (host_->has_replica() && std::ranges::any_of(connection.membership().links, is_leased))
+    leased_.insert(connection.peer());
   if (connection.version(module::kRevocation)) neighbours_.try_emplace(connection.peer());
 }
 

@@ -8,13 +8,14 @@
 
 #include "core/module/belongings.h"
 #include "core/module/roles.h"
+#include "core/modules/revocation/leased_ticket.h"
 #include "core/modules/revocation/types.h"
 
 namespace aspen::revocation {
 
 class Host;
 
-class Revocations : public module::Module, public module::Gate, public module::Authors {
+class Revocations : public module::Module, public module::Gate, public LeasedTickets {
  public:
   static std::unique_ptr<Revocations> make(const module::Context& context, std::unique_ptr<Host> host);
 

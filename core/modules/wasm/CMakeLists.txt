@@ -1,1 +1,1 @@
-aspen_module(wasm aspen_jobs aspen_daemon aspen_eventlog aspen_actor ${CMAKE_DL_LIBS})
+aspen_module(wasm aspen_jobs aspen_daemon aspen_eventlog aspen_actor aspen_plugin ${CMAKE_DL_LIBS})

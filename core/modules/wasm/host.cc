@@ -8,6 +8,7 @@
 #include "core/modules/daemon/daemons.h"
 #include "core/modules/rpc/rpc.h"
 #include "core/modules/wasm/daemon_kind.h"
+#include "core/modules/wasm/job_rights.h"
 #include "core/modules/wasm/pool_job.h"
 #include "core/rt/timeout.h"
 
@@ -180,7 +181,8 @@ rt::Task<Result<>> Host::work(rt::Cx& cx, std::string kind, std::optional<Deploy
   const jobs::Handler handler = [&](rt::Cx& task, jobs::Assignment job) {
     return run_job(task, std::move(job), kind, deployment);
   };
-  jobs::WorkerOptions options{.concurrency = concurrency_};
+  jobs::WorkerOptions options{.concurrency = concurrency_, .confines = deployment.has_value()};
+  if (deployment) options.allow = deployment->terms.allow;
   if (kind == pool_) options.tags.emplace_back(kWasiTag);
   for (;;) {
     const Result<> ended =
@@ -204,10 +206,14 @@ rt::Task<Result<jobs::Value>> Host::run_job(rt::Cx& cx, jobs::Assignment job, co
                                           : codec::decode<RunRequest>(job.request.payload, "request");
   if (!request)
     co_return fail(code::BAD_REQUEST, "{} is a WebAssembly pool; submit to it with `wasm run`", kind);
+  std::optional<std::vector<std::string>> secrets;
+  if (job.request.confined) {
+    ASPEN_CO_TRY(secrets, co_await confine(cx, facilities_, job.request, *request));
+  }
   const auto note = [&job](const std::string& line) { job.jobs.log(job.worker, job.request.token, line); };
   uint64_t fuel = 0;
-  Result<Output> output =
-      co_await run_guest(cx, facilities_, kind, *std::move(request), GuestLog(kind, note), fuel);
+  Result<Output> output = co_await run_guest(cx, facilities_, kind, *std::move(request), GuestLog(kind, note),
+                                             fuel, std::move(secrets));
   if (deployment || !output) note(fmt::format("used {} units of fuel", fuel));
   if (output && output->json) {
     if (const Result<> readable = check_json_depth("the guest's output", output->data); !readable)

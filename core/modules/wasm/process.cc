@@ -178,6 +178,11 @@ Result<actor::Body> Process::child_here(Grant grant, std::string entry, Bytes in
 Result<actor::Body> Process::child_elsewhere(RunRequest request) {
   Sandbox::Tank& tank = run_.tank;
   if (request.terms.children != 0) return fail(Code::INVALID_ARGUMENT, "a remote child cannot spawn");
+  if (run_.confined) {
+    return fail(
+        Code::PERMISSION_DENIED,
+        "a job with rights has no remote children, which could outlast its attempt; spawn a local one");
+  }
   if (tank.used + request.terms.fuel > tank.size) {
     return fail(Code::LIMIT_EXCEEDED,
                 "a remote child needs {} units of fuel, and the run has {} left; give it less",

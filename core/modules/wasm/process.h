@@ -21,6 +21,7 @@ struct Run {
   uint32_t children = 0;
   size_t locks = 0;
   std::set<uint64_t> remote = {};  // the actors that stand for children on other hosts
+  bool confined = false;           // a job with rights
 };
 
 class Process {

@@ -59,7 +59,8 @@ void GuestLog::add(BytesView line) {
 }
 
 rt::Task<Result<Output>> run_guest(rt::Cx& cx, Facilities& facilities, std::string_view name,
-                                   RunRequest request, GuestLog log, uint64_t& fuel) {
+                                   RunRequest request, GuestLog log, uint64_t& fuel,
+                                   std::optional<std::vector<std::string>> secrets) {
   ASPEN_CO_TRY(Grant grant, parse_grant(request.terms));
   ASPEN_CO_TRY(grant, narrow(std::move(grant), facilities.ceiling, "the host"));
   ASPEN_CO_CHECK(module::check_name("the guest's function", request.entry));
@@ -69,6 +70,8 @@ rt::Task<Result<Output>> run_guest(rt::Cx& cx, Facilities& facilities, std::stri
   request.entry = code->outline.entry_for(request.entry);
   Run run{facilities,       std::move(log), std::move(code), {grant.fuel}, {around.args, around.env},
           grant.time_limit, grant.children};
+  run.confined = secrets.has_value();
+  if (secrets) around.env.insert(around.env.end(), secrets->begin(), secrets->end());
   Result<Output> output =
       co_await run_family(cx, run, std::move(grant), std::move(request), std::move(around));
   fuel = run.tank.used;

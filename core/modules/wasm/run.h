@@ -37,8 +37,9 @@ class GuestLog {
 };
 
 // `name` labels the metrics. `fuel` is set also after a failure. Errors: PERMISSION_DENIED; those of Sandbox
-// and Instance::resume.
+// and Instance::resume. A job with rights has `secrets`, as NAME=VALUE, which only the first instance gets.
 rt::Task<Result<Output>> run_guest(rt::Cx& cx, Facilities& facilities, std::string_view name,
-                                   RunRequest request, GuestLog log, uint64_t& fuel);
+                                   RunRequest request, GuestLog log, uint64_t& fuel,
+                                   std::optional<std::vector<std::string>> secrets = {});
 
 }  // namespace aspen::wasm

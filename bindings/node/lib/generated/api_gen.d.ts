@@ -2292,6 +2292,19 @@ export interface JobsRequest {
   defaults: string;
   /** whether this run is, by the worker's options or else by those defaults */
   strict: boolean;
+  /** the job may get only the rights below; 0 unless the worker `confines` */
+  confined: boolean;
+  /** its permissions, which the submitter and the worker allow */
+  allow: string[];
+  /** each VARIABLE=VAULT/NAME, which they allow too */
+  secrets: string[];
+  /** each PATH or PATH:rw; the handler must refuse those that it does not grant */
+  paths: string[];
+}
+
+/** The ticket of an attempt. */
+export interface JobsTicket {
+  text: string;
 }
 
 /** What a workflow does at a step. With neither `stop` nor `recorded`, run the step and record it. */
@@ -2333,7 +2346,7 @@ export interface JobsCompensation {
 
 /** Submits one job per payload, all or none. Completes when they are durable. */
 export function jobsSubmit(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, payloads: readonly Uint8Array[], json: boolean, priority: bigint, tags: readonly string[], attemptsMax: number, backoffNs: number, attemptTimeoutNs: number, retentionNs: number, delayNs: number, dedupId: string, after: readonly string[], headers: readonly string[], headersOptional: boolean, activeId: string, signalName: string, signalValue: Uint8Array, signalJson: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, payloads: readonly Uint8Array[], json: boolean, priority: bigint, tags: readonly string[], attemptsMax: number, backoffNs: number, attemptTimeoutNs: number, retentionNs: number, delayNs: number, dedupId: string, after: readonly string[], headers: readonly string[], headersOptional: boolean, activeId: string, signalName: string, signalValue: Uint8Array, signalJson: boolean, allow: readonly string[], secrets: readonly string[], paths: readonly string[], confined: boolean,
 ): Promise<JobsSubmitted[]>;
 
 /** Waits for a job to end. A failed job gives REMOTE_ERROR, and a cancelled one CANCELLED. */
@@ -2472,7 +2485,7 @@ export function jobsHooks(
 
 /** Starts a worker for a kind. */
 export function jobsWork(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, concurrency: number, leaseNs: number, tags: readonly string[], workflow: boolean, strict: boolean, turns: boolean, replayAlways: boolean, lenient: boolean, replayChecks: string, defaults: string, retryForNs: number, failedRetentionNs: number, onError: string, stepPolicy: string, stepAttemptsMax: number, stepBackoffNs: number, stepTimeoutNs: number, stepCancelGraceNs: number,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, concurrency: number, leaseNs: number, tags: readonly string[], workflow: boolean, strict: boolean, turns: boolean, replayAlways: boolean, lenient: boolean, replayChecks: string, defaults: string, retryForNs: number, failedRetentionNs: number, onError: string, stepPolicy: string, stepAttemptsMax: number, stepBackoffNs: number, stepTimeoutNs: number, stepCancelGraceNs: number, confines: boolean, allow: readonly string[],
 ): Promise<JobsWorkerHandle>;
 
 /** Waits for requests, also through outages. Once closed, waits until all answers are recorded. An empty
@@ -2505,6 +2518,12 @@ export function jobsWorkerFailTraced(
 export function jobsWorkerRelease(
   jobsWorker: JobsWorkerHandle, token: bigint,
 ): number;
+
+/** Makes a ticket with the permissions of a confined job. It ends with the attempt, and expires after 2
+ * minutes, so call this again every minute. The node's own ticket needs `invite`. */
+export function jobsWorkerTicket(
+  jobsWorker: JobsWorkerHandle, tag: number, timeoutNs: number, token: bigint,
+): Promise<JobsTicket>;
 
 /** Closes the worker, and waits up to `grace_ns` for the answers of its attempts. Then it hands the
  * remaining jobs back, without counting their attempts, asks those attempts to stop, and completes with
@@ -3761,7 +3780,7 @@ export function scopeOpenInner(
 /** Submits a job that is cancelled when the scope ends. It takes no `dedup_id`, and needs cluster version
  * 4. */
 export function scopeSubmit(
-  scope: ScopeHandle, tag: number, timeoutNs: number, kind: string, payload: Uint8Array, json: boolean, priority: bigint, tags: readonly string[], attemptsMax: number, backoffNs: number, attemptTimeoutNs: number, retentionNs: number, delayNs: number, dedupId: string, after: readonly string[], headers: readonly string[], headersOptional: boolean, activeId: string, signalName: string, signalValue: Uint8Array, signalJson: boolean,
+  scope: ScopeHandle, tag: number, timeoutNs: number, kind: string, payload: Uint8Array, json: boolean, priority: bigint, tags: readonly string[], attemptsMax: number, backoffNs: number, attemptTimeoutNs: number, retentionNs: number, delayNs: number, dedupId: string, after: readonly string[], headers: readonly string[], headersOptional: boolean, activeId: string, signalName: string, signalValue: Uint8Array, signalJson: boolean, allow: readonly string[], secrets: readonly string[], paths: readonly string[], confined: boolean,
 ): Promise<ScopeJob>;
 
 /** Starts a daemon that is shut down and deleted when the scope ends. */
@@ -3786,7 +3805,7 @@ export function scopeStandbyGroup(
 
 /** As aspen_daemon_fork_group, but it is stopped when the scope ends. */
 export function scopeForkGroup(
-  scope: ScopeHandle, tag: number, timeoutNs: number, parent: string, name: string, size: number, tags: readonly string[], spread: string, isVolatile: boolean, where: string,
+  scope: ScopeHandle, tag: number, timeoutNs: number, parent: string, name: string, size: number, tags: readonly string[], spread: string, isVolatile: boolean, where: string, parentLife: bigint,
 ): Promise<ScopeGroup>;
 
 /** Ends its inner scopes, cancels its jobs and waits for their handlers, and then stops its daemons and

@@ -1630,7 +1630,7 @@ function readJobsHookInfoList(flat) {
 /** @param {unknown[]} flat */
 function readJobsRequestList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 13) {
+  for (let at = 0; at < flat.length; at += 17) {
     records.push({
       token: flat[at + 0],
       cancel: flat[at + 1],
@@ -1645,9 +1645,24 @@ function readJobsRequestList(flat) {
       handler: flat[at + 10],
       defaults: flat[at + 11],
       strict: flat[at + 12],
+      confined: flat[at + 13],
+      allow: flat[at + 14],
+      secrets: flat[at + 15],
+      paths: flat[at + 16],
     });
   }
   return records;
+}
+
+/** @param {unknown[]} flat */
+function readJobsTicket(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 1) {
+    records.push({
+      text: flat[at + 0],
+    });
+  }
+  return records[0];
 }
 
 /** @param {unknown[]} flat */
@@ -1789,6 +1804,8 @@ exports.jobsWorkerSucceed = native.jobsWorkerSucceed;
 exports.jobsWorkerFail = native.jobsWorkerFail;
 exports.jobsWorkerFailTraced = native.jobsWorkerFailTraced;
 exports.jobsWorkerRelease = native.jobsWorkerRelease;
+/** @param {unknown[]} args */
+exports.jobsWorkerTicket = (...args) => native.jobsWorkerTicket(...args).then(readJobsTicket);
 /** @param {unknown[]} args */
 exports.jobsWorkerDrain = (...args) => native.jobsWorkerDrain(...args).then(readJobsCount);
 exports.jobsWorkerProgress = native.jobsWorkerProgress;

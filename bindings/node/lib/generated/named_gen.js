@@ -648,12 +648,12 @@ exports.hostDrainWait = async (handle, id, daemons, options) => {
  * @param {string} kind
  * @param {readonly Uint8Array[]} payloads
  * @param {boolean} json
- * @param {CallOptions & { priority?: number | undefined, tags?: readonly string[] | undefined, attemptsMax?: number | undefined, backoffMs?: number | undefined, attemptTimeoutMs?: number | undefined, retentionMs?: number | undefined, delayMs?: number | undefined, dedupId?: string | undefined, headers?: Readonly<Record<string, string>> | undefined, activeId?: string | undefined }} [options]
- * @param {{ after?: readonly string[] | undefined, headersOptional?: boolean | undefined, signalName?: string | undefined, signalValue?: Uint8Array | undefined, signalJson?: boolean | undefined, others?: string[] }} [internal]
+ * @param {CallOptions & { priority?: number | undefined, tags?: readonly string[] | undefined, attemptsMax?: number | undefined, backoffMs?: number | undefined, attemptTimeoutMs?: number | undefined, retentionMs?: number | undefined, delayMs?: number | undefined, dedupId?: string | undefined, headers?: Readonly<Record<string, string>> | undefined, activeId?: string | undefined, allow?: readonly string[] | undefined, secrets?: readonly string[] | undefined, paths?: readonly string[] | undefined }} [options]
+ * @param {{ after?: readonly string[] | undefined, headersOptional?: boolean | undefined, signalName?: string | undefined, signalValue?: Uint8Array | undefined, signalJson?: boolean | undefined, confined?: boolean | undefined, others?: string[] }} [internal]
  */
-exports.jobsSubmit = (handle, kind, payloads, json, options, { after = [], headersOptional = false, signalName = '', signalValue = new Uint8Array(), signalJson = false, others = [] } = {}) => {
-  const { priority = 0, tags = [], attemptsMax, backoffMs, attemptTimeoutMs, retentionMs, delayMs, dedupId = '', headers, activeId = '', timeoutMs, signal } =
-    knownOptions(options, 'priority', 'tags', 'attemptsMax', 'backoffMs', 'attemptTimeoutMs', 'retentionMs', 'delayMs', 'dedupId', 'headers', 'activeId', ...others);
+exports.jobsSubmit = (handle, kind, payloads, json, options, { after = [], headersOptional = false, signalName = '', signalValue = new Uint8Array(), signalJson = false, confined = false, others = [] } = {}) => {
+  const { priority = 0, tags = [], attemptsMax, backoffMs, attemptTimeoutMs, retentionMs, delayMs, dedupId = '', headers, activeId = '', allow = [], secrets = [], paths = [], timeoutMs, signal } =
+    knownOptions(options, 'priority', 'tags', 'attemptsMax', 'backoffMs', 'attemptTimeoutMs', 'retentionMs', 'delayMs', 'dedupId', 'headers', 'activeId', 'allow', 'secrets', 'paths', ...others);
   return invoke(api.jobsSubmit, handle, { timeoutMs, signal },
     text(kind, 'kind'),
     payloads,
@@ -673,6 +673,10 @@ exports.jobsSubmit = (handle, kind, payloads, json, options, { after = [], heade
     signalName,
     signalValue,
     signalJson,
+    values.texts(allow, 'allow'),
+    values.texts(secrets, 'secrets'),
+    values.texts(paths, 'paths'),
+    confined,
   );
 };
 
@@ -1025,9 +1029,9 @@ exports.jobsHooks = async (handle, options) => {
  * @param {api.NodeHandle} handle
  * @param {string} kind
  * @param {CallOptions & { concurrency?: number | undefined, leaseMs?: number | undefined, tags?: readonly string[] | undefined, retryForMs?: number | undefined, failedRetentionMs?: number | undefined }} [options]
- * @param {{ workflow?: boolean | undefined, strict?: boolean | undefined, turns?: boolean | undefined, replayAlways?: boolean | undefined, lenient?: boolean | undefined, replayChecks?: string | undefined, defaults?: string | undefined, onError?: string | undefined, stepPolicy?: string | undefined, stepAttemptsMax?: number | undefined, stepBackoffMs?: number | undefined, stepTimeoutMs?: number | undefined, stepCancelGraceMs?: number | undefined, others?: string[] }} [internal]
+ * @param {{ workflow?: boolean | undefined, strict?: boolean | undefined, turns?: boolean | undefined, replayAlways?: boolean | undefined, lenient?: boolean | undefined, replayChecks?: string | undefined, defaults?: string | undefined, onError?: string | undefined, stepPolicy?: string | undefined, stepAttemptsMax?: number | undefined, stepBackoffMs?: number | undefined, stepTimeoutMs?: number | undefined, stepCancelGraceMs?: number | undefined, confines?: boolean | undefined, allow?: readonly string[] | undefined, others?: string[] }} [internal]
  */
-exports.jobsWork = (handle, kind, options, { workflow = false, strict = false, turns = false, replayAlways = false, lenient = false, replayChecks = '', defaults = '', onError = '', stepPolicy = '', stepAttemptsMax = 0, stepBackoffMs = 0, stepTimeoutMs = 0, stepCancelGraceMs = 0, others = [] } = {}) => {
+exports.jobsWork = (handle, kind, options, { workflow = false, strict = false, turns = false, replayAlways = false, lenient = false, replayChecks = '', defaults = '', onError = '', stepPolicy = '', stepAttemptsMax = 0, stepBackoffMs = 0, stepTimeoutMs = 0, stepCancelGraceMs = 0, confines = false, allow = [], others = [] } = {}) => {
   const { concurrency, leaseMs, tags = [], retryForMs, failedRetentionMs, timeoutMs, signal } =
     knownOptions(options, 'concurrency', 'leaseMs', 'tags', 'retryForMs', 'failedRetentionMs', ...others);
   return invoke(api.jobsWork, handle, { timeoutMs, signal },
@@ -1050,6 +1054,8 @@ exports.jobsWork = (handle, kind, options, { workflow = false, strict = false, t
     stepBackoffMs,
     stepTimeoutMs,
     stepCancelGraceMs,
+    confines,
+    allow,
   );
 };
 
@@ -1107,12 +1113,12 @@ exports.eventLogRestore = async (handle, name, backup, options, { others = [] } 
  * @param {string} kind
  * @param {Bytes} payload
  * @param {boolean} json
- * @param {CallOptions & { priority?: number | undefined, tags?: readonly string[] | undefined, attemptsMax?: number | undefined, backoffMs?: number | undefined, attemptTimeoutMs?: number | undefined, retentionMs?: number | undefined, delayMs?: number | undefined, dedupId?: string | undefined, headers?: Readonly<Record<string, string>> | undefined, activeId?: string | undefined }} [options]
- * @param {{ after?: readonly string[] | undefined, headersOptional?: boolean | undefined, signalName?: string | undefined, signalValue?: Uint8Array | undefined, signalJson?: boolean | undefined, others?: string[] }} [internal]
+ * @param {CallOptions & { priority?: number | undefined, tags?: readonly string[] | undefined, attemptsMax?: number | undefined, backoffMs?: number | undefined, attemptTimeoutMs?: number | undefined, retentionMs?: number | undefined, delayMs?: number | undefined, dedupId?: string | undefined, headers?: Readonly<Record<string, string>> | undefined, activeId?: string | undefined, allow?: readonly string[] | undefined, secrets?: readonly string[] | undefined, paths?: readonly string[] | undefined }} [options]
+ * @param {{ after?: readonly string[] | undefined, headersOptional?: boolean | undefined, signalName?: string | undefined, signalValue?: Uint8Array | undefined, signalJson?: boolean | undefined, confined?: boolean | undefined, others?: string[] }} [internal]
  */
-exports.scopeSubmit = (handle, kind, payload, json, options, { after = [], headersOptional = false, signalName = '', signalValue = new Uint8Array(), signalJson = false, others = [] } = {}) => {
-  const { priority = 0, tags = [], attemptsMax, backoffMs, attemptTimeoutMs, retentionMs, delayMs, dedupId = '', headers, activeId = '', timeoutMs, signal } =
-    knownOptions(options, 'priority', 'tags', 'attemptsMax', 'backoffMs', 'attemptTimeoutMs', 'retentionMs', 'delayMs', 'dedupId', 'headers', 'activeId', ...others);
+exports.scopeSubmit = (handle, kind, payload, json, options, { after = [], headersOptional = false, signalName = '', signalValue = new Uint8Array(), signalJson = false, confined = false, others = [] } = {}) => {
+  const { priority = 0, tags = [], attemptsMax, backoffMs, attemptTimeoutMs, retentionMs, delayMs, dedupId = '', headers, activeId = '', allow = [], secrets = [], paths = [], timeoutMs, signal } =
+    knownOptions(options, 'priority', 'tags', 'attemptsMax', 'backoffMs', 'attemptTimeoutMs', 'retentionMs', 'delayMs', 'dedupId', 'headers', 'activeId', 'allow', 'secrets', 'paths', ...others);
   return invoke(api.scopeSubmit, handle, { timeoutMs, signal },
     text(kind, 'kind'),
     bytes(payload, 'payload'),
@@ -1132,6 +1138,107 @@ exports.scopeSubmit = (handle, kind, payload, json, options, { after = [], heade
     signalName,
     signalValue,
     signalJson,
+    values.texts(allow, 'allow'),
+    values.texts(secrets, 'secrets'),
+    values.texts(paths, 'paths'),
+    confined,
+  );
+};
+
+/**
+ * @param {api.ScopeHandle} handle
+ * @param {string} name
+ * @param {readonly string[]} children
+ * @param {readonly string[]} kinds
+ * @param {CallOptions & { strategy?: string | undefined, restartsMax?: number | undefined, periodMs?: number | undefined, backoffMs?: number | undefined, backoffMaxMs?: number | undefined, spread?: string | undefined, volatile?: boolean | undefined }} [options]
+ * @param {{ restarts?: readonly string[] | undefined, tags?: readonly string[] | undefined, where?: readonly string[] | undefined, settings?: readonly string[] | undefined, payloads?: readonly Uint8Array[] | undefined, others?: string[] }} [internal]
+ */
+exports.scopeSupervise = (handle, name, children, kinds, options, { restarts = [], tags = [], where = [], settings = [], payloads = [], others = [] } = {}) => {
+  const { strategy = '', restartsMax, periodMs, backoffMs, backoffMaxMs, spread = '', volatile = false, timeoutMs, signal } =
+    knownOptions(options, 'strategy', 'restartsMax', 'periodMs', 'backoffMs', 'backoffMaxMs', 'spread', 'volatile', ...others);
+  return invoke(api.scopeSupervise, handle, { timeoutMs, signal },
+    text(name, 'name'),
+    values.texts(children, 'children'),
+    values.texts(kinds, 'kinds'),
+    text(strategy, 'strategy'),
+    count(restartsMax, 'restartsMax') ?? 0,
+    nanoseconds(periodMs, 'periodMs'),
+    nanoseconds(backoffMs, 'backoffMs'),
+    nanoseconds(backoffMaxMs, 'backoffMaxMs'),
+    restarts,
+    tags,
+    text(spread, 'spread'),
+    volatile,
+    where,
+    settings,
+    payloads,
+  );
+};
+
+/**
+ * @param {api.ScopeHandle} handle
+ * @param {string} kind
+ * @param {string} name
+ * @param {number} size
+ * @param {CallOptions & { tags?: readonly string[] | undefined, spread?: string | undefined, volatile?: boolean | undefined, where?: string | undefined }} [options]
+ * @param {{ others?: string[] }} [internal]
+ */
+exports.scopeReplicaGroup = (handle, kind, name, size, options, { others = [] } = {}) => {
+  const { tags = [], spread = '', volatile = false, where = '', timeoutMs, signal } =
+    knownOptions(options, 'tags', 'spread', 'volatile', 'where', ...others);
+  return invoke(api.scopeReplicaGroup, handle, { timeoutMs, signal },
+    text(kind, 'kind'),
+    text(name, 'name'),
+    values.positive(size, 'size'),
+    values.texts(tags, 'tags'),
+    text(spread, 'spread'),
+    volatile,
+    text(where, 'where'),
+  );
+};
+
+/**
+ * @param {api.ScopeHandle} handle
+ * @param {string} kind
+ * @param {string} name
+ * @param {number} size
+ * @param {CallOptions & { tags?: readonly string[] | undefined, spread?: string | undefined, volatile?: boolean | undefined, where?: string | undefined }} [options]
+ * @param {{ others?: string[] }} [internal]
+ */
+exports.scopeStandbyGroup = (handle, kind, name, size, options, { others = [] } = {}) => {
+  const { tags = [], spread = '', volatile = false, where = '', timeoutMs, signal } =
+    knownOptions(options, 'tags', 'spread', 'volatile', 'where', ...others);
+  return invoke(api.scopeStandbyGroup, handle, { timeoutMs, signal },
+    text(kind, 'kind'),
+    text(name, 'name'),
+    values.positive(size, 'size'),
+    values.texts(tags, 'tags'),
+    text(spread, 'spread'),
+    volatile,
+    text(where, 'where'),
+  );
+};
+
+/**
+ * @param {api.ScopeHandle} handle
+ * @param {string} parent
+ * @param {string} name
+ * @param {number} size
+ * @param {CallOptions & { tags?: readonly string[] | undefined, spread?: string | undefined, volatile?: boolean | undefined, where?: string | undefined }} [options]
+ * @param {{ parentLife?: bigint | undefined, others?: string[] }} [internal]
+ */
+exports.scopeForkGroup = (handle, parent, name, size, options, { parentLife = 0n, others = [] } = {}) => {
+  const { tags = [], spread = '', volatile = false, where = '', timeoutMs, signal } =
+    knownOptions(options, 'tags', 'spread', 'volatile', 'where', ...others);
+  return invoke(api.scopeForkGroup, handle, { timeoutMs, signal },
+    text(parent, 'parent'),
+    text(name, 'name'),
+    values.positive(size, 'size'),
+    values.texts(tags, 'tags'),
+    text(spread, 'spread'),
+    volatile,
+    text(where, 'where'),
+    parentLife,
   );
 };
 

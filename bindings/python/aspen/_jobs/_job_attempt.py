@@ -11,7 +11,25 @@ from .._base._durations import Duration, to_seconds
 from .._base._values import from_unix_ms
 from ._job_calls import current
 
-Request = tuple[int, bool, str, bytes, bool, int, bool, int, dict[str, str], bool, int, str, bool]
+Request = tuple[
+    int,
+    bool,
+    str,
+    bytes,
+    bool,
+    int,
+    bool,
+    int,
+    dict[str, str],
+    bool,
+    int,
+    str,
+    bool,
+    bool,
+    list[str],
+    list[str],
+    list[str],
+]
 
 
 class PermanentError(Exception):

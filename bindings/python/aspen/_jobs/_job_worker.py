@@ -202,6 +202,7 @@ def work(
         retry_for=retry_for,
         failed_retention=failed_retention,
         workflow=workflow,
+        allow=[],
         turns=workflow,
         strict=bool(flow.strict),
         lenient=flow.strict is not None and not flow.strict,

@@ -196,6 +196,8 @@ Result<Outcome> Board::add_jobs(const Submit& submit, WallNs tick) {
   if (submit.headers) {
     if (const Result<> valid = module::check_headers(*submit.headers); !valid) return Outcome{valid.error()};
   }
+  if (submit.rights && !asks_for_rights(submit.policy))
+    return Outcome{Error(Code::PROTOCOL, "a job with rights must require a worker that enforces them")};
   for (const JobRef& dependency : submit.after) {
     ASPEN_CHECK(module::check_name("job kind", dependency.kind));
     ASPEN_TRY(const auto row, object_.get(row_key(dependency.kind, Table::job, sortable(dependency.id))));
@@ -223,6 +225,7 @@ Result<Outcome> Board::add_jobs(const Submit& submit, WallNs tick) {
     state_.unfinished_bytes += payload.size();
     if (!payload.empty()) ASPEN_CHECK(object_.put(key(Table::payload, sortable(job.id)), payload));
     ASPEN_CHECK(store_input(job, submit));
+    if (submit.rights) ASPEN_CHECK(store_rights(job, *submit.rights));
     ASPEN_CHECK(add_dependencies(job, submit.after));
     if (!job.ended() && job.dependencies == 0) ASPEN_CHECK(enqueue(job, job.not_before));
     if (job.status <= Status::delayed) ASPEN_CHECK(record_author(key(Table::job, sortable(job.id))));

@@ -39,7 +39,9 @@ class Board {
   void set_author(module::Author author) { author_ = std::move(author); }
 
   // An error undoes the command; a refusal is part of the outcome.
-  Result<Outcome> run(const Submit& submit) { return submit.address ? address(submit) : add_jobs(submit, 0); }
+  Result<Outcome> run(const Submit& submit) {
+    return submit.is_addressed() ? address(submit) : add_jobs(submit, 0);
+  }
   Result<Outcome> run(const Cancel& request);
   // Fires timers, deletes expired jobs and serves waiters, as far as the entry has room.
   Result<> maintain();
@@ -186,6 +188,11 @@ class Board {
   // Each does nothing if the job was submitted without an active id. The first returns who has it otherwise.
   Result<uint64_t> claim_active_id(const JobRow& job);
   Result<> release_active_id(const JobRow& job);
+
+  // In rights.cc.
+  Result<> store_rights(JobRow& job, const Rights& rights);
+  // Requires: the job has its attempt's token.
+  Result<std::optional<AttemptRights>> rights_for(const JobRow& job);
 
   // In authors.cc. `row` is the key of a job or a schedule.
   Result<> record_author(const Bytes& row);

@@ -54,17 +54,20 @@ std::string JobRef::to_string() const {
   return fmt::format("{}/{}", kind, id);
 }
 
-void detach_details(std::vector<Delivery>& deliveries, DeliveredHeaders& headers, DeliveredTerms& terms) {
+void detach_details(std::vector<Delivery>& deliveries, DeliveredHeaders& headers, DeliveredTerms& terms,
+                    DeliveredRights& rights) {
   for (Delivery& delivery : deliveries) {
-    if (!headers && (delivery.terms || !delivery.headers.empty())) headers.emplace();
+    if (!headers && (delivery.terms || delivery.rights || !delivery.headers.empty())) headers.emplace();
     if (!delivery.headers.empty()) headers->push_back({delivery.receipt.token, std::move(delivery.headers)});
-    if (!delivery.terms) continue;
-    if (!terms) terms.emplace();
-    terms->push_back(*delivery.terms);
+    if (!terms && (delivery.terms || delivery.rights)) terms.emplace();
+    if (delivery.terms) terms->push_back(*delivery.terms);
+    if (!delivery.rights) continue;
+    if (!rights) rights.emplace();
+    rights->push_back(*delivery.rights);
   }
 }
 
-void attach_details(DeliveredHeaders& headers, const DeliveredTerms& terms,
+void attach_details(DeliveredHeaders& headers, const DeliveredTerms& terms, const DeliveredRights& rights,
                     std::vector<Delivery>& deliveries) {
   if (!headers) return;
   for (Delivery& delivery : deliveries) {
@@ -73,6 +76,9 @@ void attach_details(DeliveredHeaders& headers, const DeliveredTerms& terms,
     if (!terms) continue;
     const auto own = std::ranges::find(*terms, delivery.receipt.token, &Terms::token);
     if (own != terms->end()) delivery.terms = *own;
+    if (!rights) continue;
+    const auto granted = std::ranges::find(*rights, delivery.receipt.token, &AttemptRights::token);
+    if (granted != rights->end()) delivery.rights = *granted;
   }
 }
 
@@ -108,6 +114,10 @@ bool Weight::add(const Operation& operation) {
     if (submit->headers) {
       rows += submit->payloads.size();
       header_bytes += submit->payloads.size() * module::header_bytes(*submit->headers);
+    }
+    if (submit->rights) {
+      rows += submit->payloads.size();
+      header_bytes += submit->payloads.size() * submit->rights->bytes();
     }
     if (submit->address) {
       rows += 2 * kOperationRows;
@@ -151,9 +161,10 @@ bool is_producer(const Operation& operation) {
   return std::holds_alternative<Submit>(operation) || schedule_in(operation) != nullptr;
 }
 
-bool starts_later(const Operation& operation) {
+bool needs_author(const Operation& operation) {
   const auto* submit = std::get_if<Submit>(&operation);
-  return submit != nullptr ? submit->delay > 0 || !submit->after.empty() : schedule_in(operation) != nullptr;
+  if (submit == nullptr) return schedule_in(operation) != nullptr;
+  return submit->delay > 0 || !submit->after.empty() || submit->rights;
 }
 
 bool is_recent(const Operation& operation) {

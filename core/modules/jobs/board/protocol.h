@@ -7,6 +7,7 @@
 #include "core/module/scope_work.h"
 #include "core/module/steps/step.h"
 #include "core/modules/jobs/board/cron.h"
+#include "core/modules/jobs/board/rights.h"
 #include "core/modules/jobs/board/run_protocol.h"
 
 namespace aspen::coord::board {
@@ -34,8 +35,16 @@ struct Submit {
   std::set<JobRef> after = {};
   codec::Added<module::Headers> headers = {};  // of each job
   codec::Added<Address> address = {};
+  codec::Added<Rights> rights = {};  // of each job; the policy then has kRightsTag
 
-  uint32_t version_needed() const { return address ? kv::kClusterVersionRunEndings : 0; }
+  // An empty address may only hold its place before the rights.
+  bool is_addressed() const {
+    return address && !(rights && address->active_id.empty() && address->signal.empty());
+  }
+  uint32_t version_needed() const {
+    if (rights) return kClusterVersionRights;
+    return address ? kv::kClusterVersionRunEndings : 0;
+  }
   static void fields(auto& self, auto& field) {
     field("payloads", self.payloads, {.max = kPayloadBytesMax, .count = kBatchJobsMax});
     field("json", self.json);
@@ -45,6 +54,7 @@ struct Submit {
     field("after", self.after, {.count = kDependenciesMax});
     field("headers", self.headers, {.count = module::kHeadersMax});
     field("address", self.address);
+    field("rights", self.rights);
   }
 };
 
@@ -342,7 +352,7 @@ struct Batch {
   static constexpr uint64_t kKind = 10;
   std::vector<Operation> operations = {};
   bool atomic = false;  // a refused operation fails the step, and with it the transaction
-  codec::Added<module::Author> author = {};  // the leader's word, if an operation starts_later()
+  codec::Added<module::Author> author = {};  // the leader's word, if an operation needs_author()
 
   static void fields(auto& self, auto& field) {
     field("operations", self.operations, {.count = kBatchJobsMax});
@@ -420,6 +430,7 @@ struct Delivery {
   DurationNs retention = 0;
   module::Headers headers = {};     // not a field, because a delivery is inline: see DeliveredHeaders
   std::optional<Terms> terms = {};  // likewise
+  std::optional<AttemptRights> rights = {};
 
   static void fields(auto& self, auto& field) {
     field("receipt", self.receipt);
@@ -445,9 +456,11 @@ struct AttemptHeaders {
 // The headers of a message's deliveries, at its end. Absent unless one has some.
 using DeliveredHeaders = codec::Added<std::vector<AttemptHeaders>>;
 using DeliveredTerms = codec::Added<std::vector<Terms>>;
+using DeliveredRights = codec::Added<std::vector<AttemptRights>>;
 // Before the message is encoded, and after it is decoded.
-void detach_details(std::vector<Delivery>& deliveries, DeliveredHeaders& headers, DeliveredTerms& terms);
-void attach_details(DeliveredHeaders& headers, const DeliveredTerms& terms,
+void detach_details(std::vector<Delivery>& deliveries, DeliveredHeaders& headers, DeliveredTerms& terms,
+                    DeliveredRights& rights);
+void attach_details(DeliveredHeaders& headers, const DeliveredTerms& terms, const DeliveredRights& rights,
                     std::vector<Delivery>& deliveries);
 
 // The data of a waiter's claim once it has been served.
@@ -457,12 +470,14 @@ struct Grant {
   std::vector<Delivery> deliveries = {};
   DeliveredHeaders headers = {};
   DeliveredTerms terms = {};
+  DeliveredRights rights = {};
 
   static void fields(auto& self, auto& field) {
     field("worker", self.worker);
     field("deliveries", self.deliveries, {.count = kBatchJobsMax});
     field("headers", self.headers, {.count = kBatchJobsMax});
     field("terms", self.terms, {.count = kBatchJobsMax});
+    field("rights", self.rights, {.count = kBatchJobsMax});
   }
 };
 
@@ -489,11 +504,13 @@ struct Reply {
   std::vector<Outcome> outcomes = {};
   DeliveredHeaders headers = {};
   DeliveredTerms terms = {};
+  DeliveredRights rights = {};
 
   static void fields(auto& self, auto& field) {
     field("outcomes", self.outcomes, {.count = kBatchJobsMax});
     field("headers", self.headers, {.count = 2 * kBatchJobsMax});
     field("terms", self.terms, {.count = 2 * kBatchJobsMax});
+    field("rights", self.rights, {.count = 2 * kBatchJobsMax});
   }
 };
 
@@ -515,8 +532,8 @@ struct Weight {
 
 // Whether it adds work, and so is refused on a full disk.
 bool is_producer(const Operation& operation);
-// Whether it sets a schedule, or submits jobs with a delay or dependencies.
-bool starts_later(const Operation& operation);
+// Whether it sets a schedule, or submits jobs with a delay, dependencies or rights.
+bool needs_author(const Operation& operation);
 // Whether members of earlier releases cannot apply it.
 bool is_recent(const Operation& operation);
 // Likewise for the members of the previous release alone.

@@ -27,6 +27,7 @@ enum class Table : char {
   needed = 'n',      // id, a job's name: the JobRef that may read the result until it has ended
   serial = 'o',      // name of a schedule whose jobs do not overlap: empty
   payload = 'p',     // id: the bytes
+  rights = 'q',      // id: RightsRow
   ready = 'r',       // lane, position: id, and from cluster version 5 the time
   step = 's',        // id, key: StepRow
   timer = 't',       // time, id, and for id 0 the name of a schedule: empty

@@ -1,5 +1,6 @@
 #include "core/modules/jobs/board/rules.h"
 
+#include "core/base/mutant.h"
 #include "core/modules/jobs/board/board.h"
 #include "core/modules/jobs/board/retention.h"
 
@@ -14,7 +15,7 @@ Result<Reply> run_batch(Object& object, Board& board, const Batch& batch) {
     if (!weight.add(operation)) return fail(Code::LIMIT_EXCEEDED, "the batch of job operations is too large");
     ASPEN_TRY(Outcome outcome, std::visit([&board](const auto& one) { return board.run(one); }, operation));
     if (batch.atomic && outcome.refusal) return std::unexpected(*outcome.refusal);
-    detach_details(outcome.deliveries, reply.headers, reply.terms);
+    detach_details(outcome.deliveries, reply.headers, reply.terms, reply.rights);
     reply.outcomes.push_back(std::move(outcome));
   }
   ASPEN_CHECK(board.maintain());
@@ -113,7 +114,7 @@ const Rules kJobBoardRules{board::apply_request, board::on_abandoned, board::on_
                            board::is_empty_kind, board::shrink_kind};
 
 Result<> authorize_dependencies(const crypto::Membership& who, const Step& step) {
-  if (who.allows(crypto::Permission::job, {}) && who.allows(crypto::Permission::daemon, {})) return {};
+  if (who.allow.empty() && who.scope.empty() && who.roles != 0) return {};
   const auto batch = codec::decode<board::Batch>(step.body, "job step").value_or(board::Batch{});
   for (const board::Operation& operation : batch.operations) {
     if (const auto* spawn = std::get_if<board::Spawn>(&operation))
@@ -122,6 +123,8 @@ Result<> authorize_dependencies(const crypto::Membership& who, const Step& step)
       ASPEN_CHECK(board::authorize_effects(who, *advance));
     const auto* submit = std::get_if<board::Submit>(&operation);
     if (submit == nullptr) continue;
+    if (submit->rights && !ASPEN_MUTANT("job-rights-unchecked"))
+      ASPEN_CHECK(board::require_rights(who, *submit->rights, who.store, "submitter's"));
     for (const board::JobRef& dependency : submit->after)
       ASPEN_CHECK(who.require(crypto::Permission::job, dependency.kind));
   }
@@ -130,7 +133,7 @@ Result<> authorize_dependencies(const crypto::Membership& who, const Step& step)
 
 std::optional<Bytes> job_step_with_author(const Step& step, const std::function<module::Author()>& author) {
   Result<board::Batch> batch = codec::decode<board::Batch>(step.body, "job step");
-  if (!batch || std::ranges::none_of(batch->operations, board::starts_later)) return std::nullopt;
+  if (!batch || std::ranges::none_of(batch->operations, board::needs_author)) return std::nullopt;
   batch->author.emplace(author());
   return codec::encode(*batch);
 }

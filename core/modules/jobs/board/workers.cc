@@ -118,7 +118,9 @@ Result<Outcome> Board::deliver(const Take& take, WorkerRow& worker) {
       job.token = ++state_.last_number;
       job.worker = take.worker;
       job.node = worker.offer.node;
-      job.workflow = worker.offer.workflow;
+      ASPEN_TRY(std::optional<AttemptRights> rights, rights_for(job));
+      // A workflow can replace its payload, and the new one would run with the submitter's rights.
+      job.workflow = worker.offer.workflow && !rights;
       job.started = object_.now();
       if (job.policy.timeout != 0) ASPEN_CHECK(set_timer(job, object_.now() + job.policy.timeout));
       ASPEN_CHECK(store(job));
@@ -139,7 +141,8 @@ Result<Outcome> Board::deliver(const Take& take, WorkerRow& worker) {
                                     job.tick,
                                     job.policy.retention,
                                     std::move(input.headers),
-                                    terms});
+                                    terms,
+                                    std::move(rights)});
     }
   }
   return outcome;
@@ -176,7 +179,7 @@ Result<> Board::serve_waiters() {
       if (worker != nullptr && lives && best_lane(*worker) != nullptr) {
         ASPEN_TRY(Outcome outcome, deliver(take, *worker));
         Grant grant{take.worker, std::move(outcome.deliveries)};
-        detach_details(grant.deliveries, grant.headers, grant.terms);
+        detach_details(grant.deliveries, grant.headers, grant.terms, grant.rights);
         ASPEN_CHECK(object_.grant(claim.id, codec::encode(grant), true));
       } else if (!loaded) {
         workers_.erase(take.worker);  // unchanged, so it need not be saved
