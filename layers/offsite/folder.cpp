@@ -116,8 +116,11 @@ class Folder final : public Storage {
     make_folder((root_ / kPartialFolder).parent_path());
     fs::path path = root_;
     for (const fs::path& part : fs::path(name).parent_path()) make_folder(path /= part);
+    // Ages are by the file system's clock, which may be a server's.
+    if (::utimensat(AT_FDCWD, (root_ / kPartialFolder).c_str(), nullptr, 0) != 0) return;
+    const int64_t now_ms = describe(kPartialFolder, ".").value_or(Listed()).modified_ms;
     for (const Listed& left : list({}, kPartialFolder)) {
-      if (left.modified_ms < layers::unix_ms() - kPartialAgeMaxMs) remove({}, kPartialFolder + left.name);
+      if (left.modified_ms < now_ms - kPartialAgeMaxMs) remove({}, kPartialFolder + left.name);
     }
   }
 

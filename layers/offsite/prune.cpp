@@ -92,8 +92,9 @@ class Pruning {
 
   void delete_data() {
     if (!unreadable_.empty())
-      return warn(repository_.place() + '/' + unreadable_ +
-                  " is damaged; no space is freed until it is pruned or deleted");
+      return warn(
+          repository_.place() + '/' + unreadable_ +
+          " is damaged; no space is freed until it is repaired, deleted, or pruned by `aspen offsite prune`");
     aspen::Strings unused;
     for (const auto& [name, object] : data_) {
       const string id = id_in(name);
@@ -106,7 +107,8 @@ class Pruning {
   }
 
  private:
-  // The backups that the plan concerns. One whose recipe is damaged ages with the next readable one.
+  // The backups that the plan concerns. One whose recipe is damaged ages with the next readable one. It could
+  // be the last of a lost cluster, so a backup prunes it only between two of its own history.
   std::map<string, std::vector<Candidate>> histories_of(const PrunePlan& plan) const {
     const std::map<string, string> names = assign_histories(lineages_);
     const auto own = lineages_.find(plan.own_backup);
@@ -120,7 +122,10 @@ class Pruning {
     std::map<string, std::vector<Candidate>> histories;
     for (const auto& [id, backup] : candidates_) {
       const auto readable = names.lower_bound(id);
-      if (readable != names.end() && is_concerned(readable->first, readable->second))
+      if (readable == names.end()) continue;
+      const bool is_known = readable->first == id || own == lineages_.end() ||
+                            (readable != names.begin() && std::prev(readable)->second == readable->second);
+      if (is_known && is_concerned(readable->first, readable->second))
         histories[readable->second].push_back(backup);
     }
     if (plan.history.empty() || (histories.empty() && pruned_.backups > 0)) return histories;

@@ -46,6 +46,15 @@ class Keeping(OffsiteCase):
         self.assertEqual(self.ids(), [last])
         self.download()
 
+    def test_a_replacement_leaves_a_backup_whose_recipe_is_damaged(self) -> None:
+        lost = self.backup()["id"]
+        (key,) = (key for key in self.s3.objects if key.endswith(f"backups/{lost}"))
+        intact = self.s3.objects[key]
+        self.s3.objects[key] = (intact[0][:-1], intact[1])
+        self.assertEqual(self.enterContext(Cluster(1)).json("backup", URL, "--keep", 1)["pruned"], 0)
+        self.s3.objects[key] = intact
+        self.cluster.ok("verify", f"{URL}/{lost}")
+
     def test_partial_backups_spare_the_last_one_with_the_store(self) -> None:
         self.cluster.ok("store", "create", "shop", "--timeout", "1m")
         whole = self.backup()["id"]
