@@ -24,12 +24,12 @@ type RestartPolicy string
 
 // The restart policies of a child.
 const (
-	RestartPermanent RestartPolicy = "permanent" // always; the default
-	RestartTransient RestartPolicy = "transient" // after a failure
+	RestartPermanent RestartPolicy = "permanent" // always; the default of a daemon
+	RestartTransient RestartPolicy = "transient" // after a failure; the default of a job
 	RestartTemporary RestartPolicy = "temporary" // never
 )
 
-// A Child is a daemon for a supervisor to run, under the name "SUPERVISOR/NAME".
+// A Child is a daemon for a supervisor to run, under the name "SUPERVISOR/NAME". See also JobChild and Supervisor.
 type Child struct {
 	Kind, Name string
 	Restart    RestartPolicy
@@ -40,6 +40,23 @@ type Child struct {
 
 	nested   *SupervisorOptions
 	children []Child
+	job      *JobChildOptions
+	payload  any
+}
+
+// JobChildOptions are the options of a job that a supervisor runs. The zero value has the defaults.
+type JobChildOptions struct {
+	Restart        RestartPolicy // RestartTransient by default
+	Tags           []string      // only a worker that has all of them runs the job
+	AttemptsMax    uint32        // failed attempts before the job fails, which is an exit: 1 by default
+	AttemptTimeout time.Duration // after so long an attempt fails
+	Shutdown       time.Duration // how long a restart waits for the cancelled handler to return: 5 s by default
+}
+
+// JobChild returns a job as a supervisor's child. Each start submits a new job, whose id is DaemonMember.Job. The
+// payload is as for Jobs.Submit, and has up to 64 KiB.
+func JobChild(kind, name string, payload any, o JobChildOptions) Child {
+	return Child{Kind: kind, Name: name, Restart: o.Restart, Tags: o.Tags, Shutdown: o.Shutdown, job: &o, payload: payload}
 }
 
 // Supervisor returns a supervisor as the child of another. If it gives up, its parent restarts it. Spread and Volatile
@@ -48,27 +65,58 @@ func Supervisor(name string, children []Child, o SupervisorOptions) Child {
 	return Child{Name: name, nested: &o, children: children}
 }
 
-// childLists has one entry in each list for the children on all levels.
-type childLists struct{ names, kinds, restarts, tags, where, settings []string }
+// settings returns the child's settings as the engine takes them, and the payload of a job.
+func (c Child) settings() (string, []byte, error) {
+	if o := c.nested; o != nil {
+		strategy := o.Strategy
+		if strategy == "" {
+			strategy = OneForOne
+		}
+		return fmt.Sprintf("strategy=%s restarts_max=%d period_ns=%d backoff_ns=%d backoff_max_ns=%d",
+			strategy, o.RestartsMax, o.Period, o.Backoff, o.BackoffMax), nil, nil
+	}
+	var words []string
+	var payload Body
+	if o := c.job; o != nil {
+		var err error
+		if payload, err = encodeJobValue(c.payload); err != nil {
+			return "", nil, err
+		}
+		words = []string{"job=bytes", fmt.Sprintf("attempt_timeout_ns=%d", o.AttemptTimeout)}
+		if payload.JSON {
+			words[0] = "job=json"
+		}
+		if o.AttemptsMax != 0 {
+			words = append(words, fmt.Sprintf("attempts_max=%d", o.AttemptsMax))
+		}
+	}
+	if c.Shutdown != 0 {
+		words = append(words, fmt.Sprintf("shutdown_ns=%d", c.Shutdown))
+	}
+	return strings.Join(words, " "), payload.Data, nil
+}
 
-func (l *childLists) add(prefix string, children ...Child) {
+// childLists has one entry in each list for the children on all levels.
+type childLists struct {
+	names, kinds []string
+	apiSupervisorOptions
+}
+
+func (l *childLists) add(prefix string, children ...Child) error {
 	for _, c := range children {
-		settings := ""
-		if o := c.nested; o != nil {
-			strategy := o.Strategy
-			if strategy == "" {
-				strategy = OneForOne
-			}
-			settings = fmt.Sprintf("strategy=%s restarts_max=%d period_ns=%d backoff_ns=%d backoff_max_ns=%d",
-				strategy, o.RestartsMax, o.Period, o.Backoff, o.BackoffMax)
-		} else if c.Shutdown != 0 {
-			settings = fmt.Sprintf("shutdown_ns=%d", c.Shutdown)
+		settings, payload, err := c.settings()
+		if err != nil {
+			return err
 		}
 		l.names, l.kinds = append(l.names, prefix+c.Name), append(l.kinds, c.Kind)
 		l.restarts, l.tags = append(l.restarts, string(c.Restart)), append(l.tags, strings.Join(c.Tags, " "))
 		l.where, l.settings = append(l.where, c.Where), append(l.settings, settings)
-		l.add(prefix+c.Name+"/", c.children...)
+		l.payloads = append(l.payloads, payload)
+		if err := l.add(prefix+c.Name+"/", c.children...); err != nil {
+			return err
+		}
 	}
+	return nil
 }
 
 // SupervisorOptions say how a supervisor restarts its children.
@@ -82,15 +130,16 @@ type SupervisorOptions struct {
 	Volatile    bool          // the children's events are not logged
 }
 
-// Supervise starts the children in order, and restarts them when they fail, exit or lose their host. Errors:
-// ErrAlreadyExists, ErrNotFound (no host fits), ErrRemote.
+// Supervise starts the children in order, and restarts them when they fail, exit or lose their host. It does not wait
+// for a child that is a job, or for the children after one. Errors: ErrAlreadyExists, ErrNotFound (no host fits), ErrRemote.
 func (d *Daemons) Supervise(
 	ctx context.Context, name string, children []Child, o SupervisorOptions,
 ) (*DaemonGroup, error) {
 	var l childLists
-	l.add("", children...)
-	return d.groupHandle(apiDaemonSupervise(ctx, d.node, name, l.names, l.kinds, o,
-		apiSupervisorOptions{restarts: l.restarts, tags: l.tags, where: l.where, settings: l.settings}))
+	if err := l.add("", children...); err != nil {
+		return nil, err
+	}
+	return d.groupHandle(apiDaemonSupervise(ctx, d.node, name, l.names, l.kinds, o, l.apiSupervisorOptions))
 }
 
 // Add starts a further child of a supervisor. The name "INNER/NAME" gives it to the nested supervisor INNER.
@@ -99,9 +148,12 @@ func (g *DaemonGroup) Add(ctx context.Context, child Child) error {
 		return err
 	}
 	var l childLists
-	l.add("", child)
-	_, err := apiDaemonSupervisorAdd(ctx, g.node, g.name, l.names, l.kinds,
-		apiSupervisorAddOptions{restarts: l.restarts, tags: l.tags, where: l.where, settings: l.settings, life: g.life})
+	if err := l.add("", child); err != nil {
+		return err
+	}
+	_, err := apiDaemonSupervisorAdd(ctx, g.node, g.name, l.names, l.kinds, apiSupervisorAddOptions{
+		restarts: l.restarts, tags: l.tags, where: l.where, settings: l.settings, payloads: l.payloads, life: g.life,
+	})
 	return err
 }
 
@@ -113,7 +165,8 @@ func (g *DaemonGroup) Remove(ctx context.Context, child string) error {
 	return apiDaemonSupervisorRemove(ctx, g.node, g.name, child, g.life)
 }
 
-// Link links two daemons: when one exits for any reason but "normal", so does the other.
+// Link links two daemons: when one exits for any reason but "normal", so does the other. For a job, other is
+// its LinkName.
 func (h *DaemonHandle) Link(ctx context.Context, other string) error {
 	return apiDaemonLink(ctx, h.node, h.name, other, apiDaemonLinkOptions{life: h.life})
 }
@@ -136,6 +189,35 @@ func (h *DaemonHandle) Monitor(ctx context.Context, other string) error {
 // Demonitor removes a monitor.
 func (h *DaemonHandle) Demonitor(ctx context.Context, other string) error {
 	return apiDaemonDemonitor(ctx, h.node, h.name, other, apiFleetOptions{life: h.life})
+}
+
+// LinkName is the name by which links and monitors refer to the job.
+func (j *Job) LinkName() string { return j.ID + ".job" }
+
+// Link links the job to a daemon, or to the LinkName of a job. When one exits for any reason but "normal", so does the
+// other. A job is then cancelled.
+func (j *Job) Link(ctx context.Context, other string) error {
+	return apiDaemonLink(ctx, j.node, j.LinkName(), other, apiDaemonLinkOptions{})
+}
+
+// LinkTrapping is like Link, but this workflow gets the signal "exit" instead of being cancelled.
+func (j *Job) LinkTrapping(ctx context.Context, other string) error {
+	return apiDaemonLink(ctx, j.node, j.LinkName(), other, apiDaemonLinkOptions{trap: true})
+}
+
+// Unlink removes a link in both directions.
+func (j *Job) Unlink(ctx context.Context, other string) error {
+	return apiDaemonUnlink(ctx, j.node, j.LinkName(), other, apiFleetOptions{})
+}
+
+// Monitor sends this workflow the signal "exit", with name, reason and message, when the other exits.
+func (j *Job) Monitor(ctx context.Context, other string) error {
+	return apiDaemonMonitor(ctx, j.node, j.LinkName(), other, apiFleetOptions{})
+}
+
+// Demonitor removes a monitor.
+func (j *Job) Demonitor(ctx context.Context, other string) error {
+	return apiDaemonDemonitor(ctx, j.node, j.LinkName(), other, apiFleetOptions{})
 }
 
 // Kill makes the daemon exit with the reason "killed". Its state is kept.

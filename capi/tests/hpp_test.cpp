@@ -40,6 +40,26 @@ aspen::Error thrown(const std::function<void()>& function) {
   throw std::logic_error("nothing was thrown");
 }
 
+TEST_F(Hpp, AnInnerScopeEndsItsSupervisedAndLinkedJobs) {
+  const aspen::Scope outer = node.scope_open().get();
+  const aspen::Scope inner = outer.open_inner({.name = "inner", .deadline = 1h}).get();
+  std::latch started(1);
+  const aspen::Server worker = node.work("stage", [&](aspen::Job& job) {
+    EXPECT_EQ(job.payload, "7");
+    started.count_down();
+    job.wait_cancelled();
+  });
+  inner.supervise("line", {"a"}, {"stage"}, {.settings = {"job=json"}, .payloads = {"7"}}).get();
+  const std::string owned = inner.submit("unserved", "").get().id;
+  const std::string linked = node.jobs_submit("unserved", {""}).get().at(0).id;
+  node.daemon_link(linked + ".job", owned + ".job").get();
+  started.wait();
+  outer.finish().get();
+  EXPECT_EQ(node.jobs_get(owned).get().error, R"(it was cancelled, because the scope "inner" has ended)");
+  for (const std::string& id : {linked, "stage/1"s})
+    EXPECT_EQ(node.jobs_result(id).result().error().code, Code::kCancelled);
+}
+
 TEST_F(Hpp, FailuresAreExceptionsOrResults) {
   const aspen::Result<aspen::DaemonInfo> missing = node.daemon_get("nobody").result();
   ASSERT_FALSE(missing);

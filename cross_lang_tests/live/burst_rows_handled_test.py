@@ -358,6 +358,25 @@ async def jobs(burst: Burst) -> None:
     assert len(await collect(burst.node.jobs.list(NAME, timeout=WAIT))) == len(burst.numbers)
 
 
+@row("daemon_supervise scope_supervise daemon_supervisor_add", size_max=64 * KIB, count_max=100)
+async def supervised_jobs(burst: Burst) -> None:
+    handled = asyncio.Queue()
+
+    async def take(payload):
+        handled.put_nowait(payload)
+
+    async def supervise(n):
+        child = aspen.JobChild(NAME, "stage", burst.value(n))
+        if n % 3:
+            return await [burst.node.daemons, scope][n % 2].supervise(f"{NAME}-{n}", [child], timeout=WAIT)
+        group = await scope.supervise(f"{NAME}-{n}", [aspen.Supervisor("empty")], timeout=WAIT)
+        return await group.add(child, timeout=WAIT)
+
+    async with burst.node.scope() as scope, burst.peer.jobs.worker(NAME, take, concurrency=500, timeout=WAIT):
+        await burst.run(supervise)
+        burst.expect_once([await asyncio.wait_for(handled.get(), WAIT) for _ in burst.numbers])
+
+
 @row("jobs_worker_log jobs_logs", size_max=64 * KIB)  # one call logs no more
 async def job_logs(burst: Burst) -> None:
     async with burst.peer.jobs.worker(NAME, lambda _: aspen.current_job().log(burst.text(0)), timeout=WAIT):

@@ -148,3 +148,21 @@ def test_the_command_builds_a_tree_and_holds_a_scope(programs, run, request):
     assert node.jobs.get(job).info().state == "cancelled"
     with pytest.raises(aspen.NotFound):
         node.daemons.get(daemon)
+
+
+def test_the_command_supervises_jobs_and_keeps_a_deadline(programs, run):
+    with aspen.connect(programs.environment["ASPEN_TICKET"]) as node, node.jobs.worker("stage", lambda value: value):
+        run('daemon supervise line a=stage,temporary,attempts-max=2,attempt-timeout=1m,job={"x":1,"y":",job"}')
+        run("daemon group add line b=stage,job,temporary")
+        wait_until(lambda: all(each["last_exit"] == "normal" for each in run("daemon group members line")["members"]))
+        jobs = [node.jobs.get(each["job"]) for each in run("daemon group members line")["members"]]
+        assert [job.result() for job in jobs] == [{"x": 1, "y": ",job"}, None]
+        run("daemon group stop line")
+
+    def scope(*words):
+        return subprocess.run([ASPEN, "scope", *words], env=programs.environment, capture_output=True, text=True)
+
+    late = scope("--name", "nightly", "--deadline", "1s", "--submit", "unserved")
+    assert late.returncode != 0
+    assert 'the deadline of the scope "nightly" has passed' in late.stderr
+    assert scope("--deadline", "100ms").returncode == 0

@@ -9,16 +9,20 @@ namespace {
 constexpr const char* kScopeHelp =
     R"(Starts the daemons and then the jobs, and prints their names and ids. It ends when the jobs have succeeded,
 when one that it waits for fails, or with Ctrl-C; without jobs only then. It then cancels the other jobs and
-deletes the daemons. If the command is killed, the cluster does so after the lease.
+deletes the daemons. If the command is killed, the cluster does so after the lease. It also ends at its
+--deadline, which is a failure if a job is unfinished.
 
 Examples:
   aspen scope --spawn cache=counter
-  aspen scope --spawn db=postgres --submit 'migrate={"to": 7}' --submit report)";
+  aspen scope --spawn db=postgres --submit 'migrate={"to": 7}' --submit report
+  aspen scope --name nightly --deadline 1h --submit report)";
 
 struct ScopeArguments {
   std::vector<std::string> daemons;
   std::vector<std::string> jobs;
+  std::string name;
   int64_t lease_ns = 0;
+  int64_t deadline_ns = 0;
 };
 
 // The parts around the first "=".
@@ -35,6 +39,7 @@ void print_started(const Common& common, const char* what, const std::string& na
 
 Result<> use_scope(MeshClient& client, const Common& common, aspen_scope_t* scope,
                    const ScopeArguments& arguments) {
+  const Deadline end(arguments.deadline_ns);
   const auto on_scope = [scope](auto function) {
     return [scope, function](aspen_node_t* /*node*/, auto... rest) { return function(scope, rest...); };
   };
@@ -53,7 +58,7 @@ Result<> use_scope(MeshClient& client, const Common& common, aspen_scope_t* scop
                                       payload.data(), payload.size(), uint8_t{1}));
     print_started(common, "job", ids.emplace_back(aspen_op_scope_job(op.get())->id));
   }
-  if (ids.empty()) return client.wait_for_signal();
+  if (ids.empty()) return client.wait_for_signal(arguments.deadline_ns != 0 ? &end : nullptr);
   for (size_t i = 0; i < ids.size();) {
     client.restart_deadline();
     const Result<Op> op =
@@ -68,6 +73,8 @@ Result<int> run_scope(const Common& common, const ScopeArguments& arguments) {
   MeshClient client(common);
   auto options = client.options(aspen_scope_open_options_init);
   options.lease_ns = arguments.lease_ns;
+  options.name = arguments.name.c_str();
+  options.deadline_ns = arguments.deadline_ns;
   TOOLS_TRY(const Op opened, client.run(Kind::READ, aspen_scope_open, options));
   const auto scope = owned(aspen_op_take_scope(opened.get()), aspen_scope_free);
   const Result<> used = use_scope(client, common, scope.get(), arguments);
@@ -92,6 +99,9 @@ void add_scope(Program& program) {
       ->allow_extra_args(false);
   Program::add_time(command, "--lease", arguments->lease_ns,
                     "how long they outlive a killed command; default: 10s");
+  command->add_option("--name", arguments->name, "for the errors of the jobs that it cancels")
+      ->option_text("NAME");
+  Program::add_time(command, "--deadline", arguments->deadline_ns, "end after this time; default: never");
   program.add_network(command, "for starting them");
 }
 

@@ -1,19 +1,36 @@
 // The commands of `aspen daemon` for supervisors, groups, links and monitors.
+#include "tools/support/json_input.h"
 #include "tools/support/mesh_client.h"
 
 namespace aspen::tools {
 namespace {
 
 constexpr const char* kChildSyntax =
-    "in starting order: a daemon is [NAME=]KIND[,transient|,temporary][,shutdown=TIME]; a nested supervisor "
-    "is "
+    "in starting order: a daemon is [NAME=]KIND[,transient|,temporary][,shutdown=TIME]; a job is "
+    "[NAME=]KIND[,permanent|,temporary][,attempts-max=N][,attempt-timeout=TIME][,shutdown=TIME],job[=JSON]; "
+    "a nested supervisor is "
     "NAME=[,strategy=NAME][,restarts-max=N][,period=TIME][,backoff=TIME][,backoff-max=TIME], and "
-    "NAME/OTHER=KIND "
-    "its child";
+    "NAME/OTHER=KIND its child";
 
 struct ChildLists {
   std::vector<std::string> names, kinds, restarts, settings;
+  std::vector<std::optional<std::string>> payloads;  // of the jobs
 };
+
+// Takes ",job" or ",job=JSON" out of `child`, and returns the payload. JSON has commas, so it comes last.
+std::optional<std::string> take_job_payload(std::string& child) {
+  constexpr std::string_view kBare = ",job,";
+  constexpr std::string_view kWithPayload = ",job=";
+  if (const size_t at = child.find(kWithPayload); at != std::string::npos) {
+    std::string payload = child.substr(at + kWithPayload.size());
+    child.resize(at);
+    return payload;
+  }
+  const size_t at = (child + ',').find(kBare);
+  if (at == std::string::npos) return std::nullopt;
+  child.erase(at, kBare.size() - 1);
+  return "null";
+}
 
 // Takes the settings off the end of `child`, and returns them as the C API spells them.
 Result<std::vector<std::string>> take_child_settings(std::string& child) {
@@ -24,7 +41,8 @@ Result<std::vector<std::string>> take_child_settings(std::string& child) {
     std::string key = child.substr(comma + 1, equals - comma - 1);
     std::string value = child.substr(equals + 1);
     std::ranges::replace(key, '-', '_');
-    if (key == "shutdown" || key == "period" || key == "backoff" || key == "backoff_max") {
+    if (key == "shutdown" || key == "period" || key == "backoff" || key == "backoff_max" ||
+        key == "attempt_timeout") {
       TOOLS_TRY(const int64_t time_ns, parse_duration(value, true));
       key += "_ns";
       value = std::to_string(time_ns);
@@ -38,7 +56,10 @@ Result<std::vector<std::string>> take_child_settings(std::string& child) {
 Result<ChildLists> parse_children(const std::vector<std::string>& children) {
   ChildLists lists;
   for (std::string child : children) {
+    const std::optional<std::string>& payload = lists.payloads.emplace_back(take_job_payload(child));
+    if (payload) TOOLS_CHECK(check_json(*payload));
     TOOLS_TRY(std::vector<std::string> settings, take_child_settings(child));
+    if (payload) settings.insert(settings.begin(), "job=json");
     const size_t comma = child.rfind(',');
     lists.restarts.push_back(comma == std::string::npos ? "" : child.substr(comma + 1));
     child = child.substr(0, comma);
@@ -161,10 +182,15 @@ Result<int> SupervisionCommands::start_children(MeshClient& client, Function fun
   const size_t count = lists.names.size();
   const std::string joined = fmt::format("{}", fmt::join(tags_, " "));
   std::vector<const char*> tags, where;
-  for (const std::string& kind : lists.kinds) {
-    tags.push_back(kind.empty() ? "" : joined.c_str());
-    where.push_back(kind.empty() ? "" : where_.c_str());
+  std::vector<aspen_bytes_t> payloads;
+  for (size_t i = 0; i < count; ++i) {
+    const std::optional<std::string>& payload = lists.payloads[i];
+    tags.push_back(lists.kinds[i].empty() ? "" : joined.c_str());
+    where.push_back(lists.kinds[i].empty() || payload ? "" : where_.c_str());
+    payloads.push_back(payload ? aspen_bytes_t{payload->data(), payload->size()} : aspen_bytes_t{});
   }
+  options.payloads = payloads.data();
+  options.payloads_count = count;
   const std::vector<const char*> policies = pointers(lists.restarts);
   const std::vector<const char*> settings = pointers(lists.settings);
   options.restarts = policies.data();
@@ -215,15 +241,20 @@ Result<int> SupervisionCommands::members(MeshClient& client) const {
   TOOLS_TRY(const Op op, client.run(Kind::READ, aspen_daemon_group_members,
                                     client.options(aspen_fleet_options_init), name_.c_str()));
   Json rows = Json::array();
+  bool has_jobs = false;
   for (const aspen_daemon_member_t* one : records(aspen_op_daemon_member_list, op)) {
+    has_jobs = has_jobs || *one->job != '\0';
     rows.push_back({{"name", one->name},
                     {"phase", one->phase},
                     {"host", *one->host != '\0' ? Json(one->host) : Json()},
                     {"position", one->position},
                     {"exits", one->exits},
-                    {"last_exit", one->last_exit}});
+                    {"last_exit", one->last_exit},
+                    {"job", *one->job != '\0' ? Json(one->job) : Json()}});
   }
-  print_rows(common_.format, "members", rows, {"name", "phase", "host", "exits", "last_exit"});
+  has_jobs
+      ? print_rows(common_.format, "members", rows, {"name", "phase", "host", "job", "exits", "last_exit"})
+      : print_rows(common_.format, "members", rows, {"name", "phase", "host", "exits", "last_exit"});
   return kExitOk;
 }
 
@@ -268,7 +299,7 @@ CLI::App* SupervisionCommands::sized(CLI::App* command) {
 }
 
 CLI::App* SupervisionCommands::placed(CLI::App* command) {
-  command->add_option("--tag", tags_, "a tag that the hosts need; may be repeated")
+  command->add_option("--tag", tags_, "a tag that the hosts or workers need; may be repeated")
       ->option_text("TAG")
       ->allow_extra_args(false);
   command->add_option("--where", where_, "the hosts must match; see `aspen find`")->option_text("PREDICATE");
@@ -281,13 +312,14 @@ CLI::App* SupervisionCommands::placed(CLI::App* command) {
 
 void SupervisionCommands::add_exits(CLI::App* daemon) {
   const auto pair = [&](const char* name, const char* description, Run run) {
-    return required(named(add(daemon, name, description, "report visits", std::move(run))), "OTHER", text_,
-                    "the other daemon");
+    CLI::App* command = add(daemon, name, description, "report visits", std::move(run));
+    required(command, "NAME", name_, "a daemon, or a job as JOB_ID.job");
+    return required(command, "OTHER", text_, "the other daemon or job");
   };
-  pair("link", "make two daemons exit together", std::bind_front(&SupervisionCommands::link, this))
+  pair("link", "make two daemons or jobs exit together", std::bind_front(&SupervisionCommands::link, this))
       ->add_flag("--trap", trap_, "NAME gets an event instead of exiting");
   pair("unlink", "remove a link", simple(aspen_daemon_unlink, "is unlinked", &text_));
-  pair("monitor", "give a daemon an event when another exits",
+  pair("monitor", "tell a daemon or a workflow when another exits",
        simple(aspen_daemon_monitor, "has the monitor", &text_));
   pair("demonitor", "remove a monitor", simple(aspen_daemon_demonitor, "no longer has the monitor", &text_));
   named(add(daemon, "exits", "print a daemon's exits as they happen", "visits",
@@ -304,9 +336,10 @@ void SupervisionCommands::add_exits(CLI::App* daemon) {
 }
 
 void SupervisionCommands::add_supervise(CLI::App* daemon) {
-  CLI::App* command = named(add(daemon, "supervise", "start daemons and restart them when they exit",
-                                "shop orders=counter report=counter,transient --strategy rest_for_one",
-                                std::bind_front(&SupervisionCommands::supervise, this)));
+  CLI::App* command =
+      named(add(daemon, "supervise", "start daemons and jobs, and restart them when they exit",
+                "shop orders=counter report=counter,transient --strategy rest_for_one",
+                std::bind_front(&SupervisionCommands::supervise, this)));
   command->add_option("CHILD", children_, kChildSyntax)->option_text("...")->required();
   placed(command)
       ->add_option("--strategy", text_, "one_for_one (the default), one_for_all or rest_for_one")
@@ -341,7 +374,7 @@ void SupervisionCommands::add_groups(CLI::App* daemon) {
   creates("fork", "start copies of a daemon", "visits trials 3", aspen_daemon_fork_group);
   creates("standby", "start a daemon with warm copies", "counter ledger 2", aspen_daemon_standby_group);
   add(group, "list", "list supervisors and groups", "-o json", std::bind_front(&Self::list, this));
-  named(add(group, "members", "list the members and their hosts", "workers",
+  named(add(group, "members", "list the members and their hosts or jobs", "workers",
             std::bind_front(&Self::members, this)));
   for (CLI::App* command : {add(group, "call", "send an event to one member and print the reply", "workers 1",
                                 std::bind_front(&Self::deliver, this, true)),

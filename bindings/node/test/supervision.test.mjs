@@ -64,3 +64,50 @@ everywhere('a scope ends its jobs and daemons', async (host, node) => {
   assert.equal((await job.info()).state, 'cancelled');
   assert.deepEqual(await node.daemons.list(), []);
 });
+
+everywhere('a scope ends its inner scopes and its groups', async (host, node) => {
+  await host.daemons.register('counter', Counter);
+  const outer = await node.scope();
+  const inner = await outer.scope({ name: 'inner', deadlineMs: 3_600_000 });
+  const job = await inner.submit('work');
+  const groups = [
+    await inner.forkGroup(await node.daemons.spawn('counter', 'parent'), 'a', 1),
+    await outer.replicaGroup('counter', 'b', 2),
+    await outer.standbyGroup('counter', 'c', 2),
+    await outer.supervise('d', [{ kind: 'counter', name: 'x' }, { job: 'work', name: 'y' }]),
+  ];
+  for (const group of groups) assert.equal((await group.info()).kind, group.kind);
+  await outer.close();
+  assert.match((await job.info()).error, /the scope "inner" has ended/);
+  assert.deepEqual(await node.daemons.groups(), []);
+  await inner.close();
+
+  const late = await node.scope({ name: 'late', deadlineMs: 1e-6 });
+  await rejects(late.submit('work'), { code: 'DEADLINE_EXCEEDED' });
+  await late.close();
+});
+
+everywhere('a supervisor restarts a failed job', async (host, { daemons }) => {
+  const seen = [];
+  await host.jobs.worker('stage', (payload) => assert.ok(seen.push(payload) > 1));
+  await assert.rejects(daemons.supervise('line', [{ job: 'stage', name: 'a', where: 'x' }]), /not "where"/);
+  const line = await daemons.supervise('line', [{ job: 'stage', name: 'a', payload: { n: 1 } }], { backoffMs: 1 });
+  await until(async () => (await line.members())[0].lastExit === 'normal', 'the restart');
+  await line.add({ job: 'stage', name: 'b', payload: Buffer.from('raw'), attemptsMax: 2, shutdownMs: 1000 });
+  await until(async () => (await line.members())[1].lastExit === 'normal', 'the added job');
+  assert.deepEqual(seen, [{ n: 1 }, { n: 1 }, Buffer.from('raw')]);
+  assert.deepEqual((await line.members()).map(({ job }) => job), ['stage/2', 'stage/3']);
+});
+
+everywhere('an exit passes from a daemon through linked jobs', async (host, node) => {
+  await host.daemons.register('counter', Counter);
+  const daemon = await node.daemons.spawn('counter', 'c1');
+  const [first, second, unlinked] = await node.jobs.submitMany('work', [1, 2, 3]);
+  await daemon.link(first);
+  await first.link(second);
+  await first.link(unlinked);
+  await unlinked.unlink(first);
+  await daemon.kill('drill');
+  await assert.rejects(second.result(), /its link to c1: killed: drill/);
+  assert.equal((await unlinked.info()).state, 'ready');
+});

@@ -130,7 +130,7 @@ if TYPE_CHECKING:
     from ._event_log._event_log import EventLog, LogReader
     from ._event_log._event_log_calls import Appended, EventLogInfo, EventLogSettings, EventRecord, LogRecovery
     from ._base._fence import Fence
-    from ._daemons._fleet import Child, Supervisor
+    from ._daemons._fleet import Child, JobChild, Supervisor
     from ._event_log._fold import Fold, FoldWatch, Memories, ModelWatch, Tasks
     from ._event_log._fold_calls import FoldInfo, FoldOptions, FoldUpdate
     from ._groups._group import Group
@@ -340,6 +340,7 @@ __all__ = [
     "HookInfo",
     "Job",
     "JobAttempt",
+    "JobChild",
     "JobEvent",
     "JobFailure",
     "JobInfo",

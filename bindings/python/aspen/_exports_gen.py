@@ -82,7 +82,7 @@ EXPORTS = {
     "aspen._event_log._event_log": ["EventLog", "LogReader"],
     "aspen._event_log._event_log_calls": ["Appended", "EventLogInfo", "EventLogSettings", "EventRecord", "LogRecovery"],
     "aspen._base._fence": ["Fence"],
-    "aspen._daemons._fleet": ["Child", "Supervisor"],
+    "aspen._daemons._fleet": ["Child", "JobChild", "Supervisor"],
     "aspen._event_log._fold": ["Fold", "FoldWatch", "Memories", "ModelWatch", "Tasks"],
     "aspen._event_log._fold_calls": ["FoldInfo", "FoldOptions", "FoldUpdate"],
     "aspen._groups._group": ["Group"],

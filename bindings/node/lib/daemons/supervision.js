@@ -6,8 +6,10 @@ const named = require('../generated/named_gen.js');
 const { nanoseconds, text } = require('../call.js');
 const { refuseInDaemon } = require('./daemon_event.js');
 const { AspenError } = require('../error.js');
+const { encodeValue } = require('../jobs/job_attempt.js');
 const { sending } = require('../monitoring/interceptors.js');
 const { knownOptions, tagList } = require('../base/operation.js');
+const { PARTY, relate } = require('../base/party.js');
 const { Reader } = require('../base/reader.js');
 const { positive } = require('../base/values.js');
 
@@ -26,7 +28,13 @@ const lives = new WeakMap();
 /** @type {(daemon: object | string) => bigint} */
 const lifeOf = (daemon) => (typeof daemon === 'string' ? 0n : lives.get(daemon) ?? 0n);
 
-/** @type {(child: aspen.Child, prefix: string) => string[]} */
+/**
+ * A child's name, kind, restart policy, tags, predicate and settings, and the payload of a job.
+ * @typedef {{ texts: string[], payload?: Uint8Array }} Row
+ * @typedef {aspen.Child | aspen.JobChild | aspen.Supervisor} AnyChild
+ */
+
+/** @type {(child: aspen.Child, prefix: string) => Row} */
 function daemonRow(child, prefix) {
   const { kind, name, restart = '', tags, where = '', shutdownMs = 0, ...rest } = child;
   const [unknown] = Object.keys(rest);
@@ -34,14 +42,38 @@ function daemonRow(child, prefix) {
     const known = 'kind, name, restart, tags, where and shutdownMs';
     throw new TypeError(`a child has ${known}, but not ${JSON.stringify(unknown)}`);
   }
-  return [
+  const texts = [
     prefix + text(name, "a child's name"), text(kind, "a child's kind"), text(restart, 'restart'),
     tagList(tags).join(' '), text(where, 'where'),
     shutdownMs === 0 ? '' : `shutdown_ns=${nanoseconds(shutdownMs, 'shutdownMs')}`,
   ];
+  return { texts };
 }
 
-/** @type {(child: aspen.Supervisor, prefix: string) => string[][]} */
+/** @type {(child: aspen.JobChild, prefix: string) => Row} */
+function jobRow(child, prefix) {
+  const { job, name, payload: value, restart = '', tags, attemptsMax = 1, attemptTimeoutMs, shutdownMs, ...rest } =
+    child;
+  const [unknown] = Object.keys(rest);
+  if (unknown) {
+    const known = 'job, name, payload, restart, tags, attemptsMax, attemptTimeoutMs and shutdownMs';
+    throw new TypeError(`a child that is a job has ${known}, but not ${JSON.stringify(unknown)}`);
+  }
+  const [payload, json] = encodeValue(value);
+  const settings = [
+    `job=${json ? 'json' : 'bytes'}`,
+    `attempts_max=${positive(attemptsMax, 'attemptsMax')}`,
+    `attempt_timeout_ns=${nanoseconds(attemptTimeoutMs, 'attemptTimeoutMs')}`,
+  ];
+  if (shutdownMs !== undefined) settings.push(`shutdown_ns=${nanoseconds(shutdownMs, 'shutdownMs')}`);
+  const texts = [
+    prefix + text(name, "a child's name"), text(job, "a child's job"), text(restart, 'restart'),
+    tagList(tags).join(' '), '', settings.join(' '),
+  ];
+  return { texts, payload };
+}
+
+/** @type {(child: aspen.Supervisor, prefix: string) => Row[]} */
 function supervisorRows(child, prefix) {
   const { name, children, strategy = 'one_for_one', restartsMax, periodMs, backoffMs, backoffMaxMs, ...rest } = child;
   const [unknown] = Object.keys(rest);
@@ -54,27 +86,29 @@ function supervisorRows(child, prefix) {
     `backoff_ns=${nanoseconds(backoffMs, 'backoffMs')}`,
     `backoff_max_ns=${nanoseconds(backoffMaxMs, 'backoffMaxMs')}`,
   ];
-  return [[path, '', '', '', '', settings.join(' ')], ...childRows(children, `${path}/`)];
+  return [{ texts: [path, '', '', '', '', settings.join(' ')] }, ...childRows(children, `${path}/`)];
 }
 
 /**
- * The name, kind, restart policy, tags, predicate and settings of the children on all levels.
- * @type {(children: readonly (aspen.Child | aspen.Supervisor)[], prefix: string) => string[][]}
+ * The children on all levels.
+ * @type {(children: readonly AnyChild[], prefix: string) => Row[]}
  */
 function childRows(children, prefix) {
   if (!Array.isArray(children)) throw new TypeError('children must be an array of { kind, name }');
-  return Array.from(children).flatMap((/** @type {aspen.Child | aspen.Supervisor} */ child) => {
+  return Array.from(children).flatMap((/** @type {AnyChild} */ child) => {
     if (typeof child !== 'object' || child === null) throw new TypeError('a child must be { kind, name }');
-    return 'children' in child ? supervisorRows(child, prefix) : [daemonRow(child, prefix)];
+    if ('children' in child) return supervisorRows(child, prefix);
+    return ['job' in child ? jobRow(child, prefix) : daemonRow(child, prefix)];
   });
 }
 
-/** @param {readonly (aspen.Child | aspen.Supervisor)[]} children */
+/** @param {readonly AnyChild[]} children */
 function childLists(children) {
   const rows = childRows(children, '');
   const [names, kinds, restarts, tags, where, settings] =
-    Array.from({ length: 6 }, (_, column) => rows.map((row) => row[column]));
-  return { names, kinds, restarts, tags, where, settings };
+    Array.from({ length: 6 }, (_, column) => rows.map((row) => row.texts[column]));
+  const payloads = rows.map((row) => row.payload ?? new Uint8Array());
+  return { names, kinds, restarts, tags, where, settings, payloads };
 }
 
 /** @implements {aspen.DaemonGroup} */
@@ -86,7 +120,7 @@ class DaemonGroup {
 
   /**
    * @param {Owner} owner
-   * @param {api.DaemonGroup} group a life of 0 follows the name
+   * @param {Pick<api.DaemonGroup, 'name' | 'kind' | 'life'>} group a life of 0 follows the name
    */
   constructor(owner, { name, kind, life }) {
     this.name = name;
@@ -189,29 +223,28 @@ class Supervised {
     this.#node = node;
   }
 
-  /** @param {aspen.DaemonHandle | string} other */
-  #lives(other) {
-    return { life: lifeOf(this), otherLife: lifeOf(other) };
+  [PARTY]() {
+    return [this.name, lifeOf(this)];
   }
 
   /** @type {aspen.Supervised['link']} */
   async link(other, options) {
-    await named.daemonLink(this.#node(), this.name, nameOf(other), options, this.#lives(other));
+    await relate(named.daemonLink, this.#node(), this, other, options);
   }
 
   /** @type {aspen.Supervised['unlink']} */
   async unlink(other, options) {
-    await named.daemonUnlink(this.#node(), this.name, nameOf(other), options, this.#lives(other));
+    await relate(named.daemonUnlink, this.#node(), this, other, options);
   }
 
   /** @type {aspen.Supervised['monitor']} */
   async monitor(other, options) {
-    await named.daemonMonitor(this.#node(), this.name, nameOf(other), options, this.#lives(other));
+    await relate(named.daemonMonitor, this.#node(), this, other, options);
   }
 
   /** @type {aspen.Supervised['demonitor']} */
   async demonitor(other, options) {
-    await named.daemonDemonitor(this.#node(), this.name, nameOf(other), options, this.#lives(other));
+    await relate(named.daemonDemonitor, this.#node(), this, other, options);
   }
 
   /** @type {aspen.Supervised['exits']} */
@@ -322,4 +355,4 @@ class Supervising {
  */
 const handOver = (owner) => named.daemonHandOver(owner.handle).catch(() => {});
 
-module.exports = { Supervised, Supervising, handOver, lifeOf };
+module.exports = { DaemonGroup, Supervised, Supervising, childLists, handOver, lifeOf, nameOf };

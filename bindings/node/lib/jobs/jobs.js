@@ -10,6 +10,7 @@ const { workerPolicy } = require('./job_policy.js');
 const { count32 } = require('../base/values.js');
 const { JobWorker } = require('./job_worker.js');
 const { knownOptions } = require('../base/operation.js');
+const { PARTY, relate } = require('../base/party.js');
 const { replyReader } = require('../payload/payload.js');
 const { refuseGenerator } = require('../base/generators.js');
 
@@ -57,6 +58,30 @@ class Job {
   /** @type {aspen.Job['signal']} */
   async signal(name, value, options) {
     await named.jobsSignal(this.#owner.handle, this.id, name, ...encodeValue(value), options);
+  }
+
+  [PARTY]() {
+    return [`${this.id}.job`, 0n];
+  }
+
+  /** @type {aspen.Job['link']} */
+  async link(other, options) {
+    await relate(named.daemonLink, this.#owner.handle, this, other, options);
+  }
+
+  /** @type {aspen.Job['unlink']} */
+  async unlink(other, options) {
+    await relate(named.daemonUnlink, this.#owner.handle, this, other, options);
+  }
+
+  /** @type {aspen.Job['monitor']} */
+  async monitor(other, options) {
+    await relate(named.daemonMonitor, this.#owner.handle, this, other, options);
+  }
+
+  /** @type {aspen.Job['demonitor']} */
+  async demonitor(other, options) {
+    await relate(named.daemonDemonitor, this.#owner.handle, this, other, options);
   }
 
   /** @type {aspen.Job['history']} */
@@ -122,11 +147,12 @@ class Job {
  * @param {boolean} headersOptional
  */
 function internalOptions(options, headersOptional) {
-  const { after = [], withSignal, activeId } = checkOptions(options);
+  const { after = [], withSignal, activeId, allow, secrets, paths } = checkOptions(options);
   if (activeId === '') throw new TypeError('activeId is empty');
   if (!Array.isArray(after)) throw new TypeError('after must be an array');
   const ids = after.map((job) => text(job instanceof Job ? job.id : job, 'a job id'));
-  const internal = { after: ids, headersOptional, others: ['after', 'withSignal'] };
+  const confined = Boolean(allow ?? secrets ?? paths);
+  const internal = { after: ids, headersOptional, confined, others: ['after', 'withSignal'] };
   if (withSignal === undefined) return internal;
   if (!Array.isArray(withSignal) || !withSignal[0]) throw new TypeError("withSignal must be a name and a value, as in ['add', item]");
   const [signalValue, signalJson] = encodeValue(withSignal[1]);

@@ -5,6 +5,7 @@ import type { Bytes, CallOptions } from '../index.js';
 import type { LossOptions } from './defaults.js';
 import type { Worker } from './queue.js';
 import type { Infer, Returns, Schema } from './schema.js';
+import type { Party } from './supervision.js';
 import type { StepPolicy, Workflow } from './workflow.js';
 
 /** Throw it in a job's handler to fail the job without further attempts. */
@@ -36,6 +37,12 @@ export interface SubmitOptions extends JobOptions {
   activeId?: string;
   /** A signal that the returned job gets in the same write. */
   withSignal?: readonly [name: string, value?: unknown];
+  /** The job's permissions, as for a ticket. With this or the next two, even if empty, it gets no other rights. */
+  allow?: readonly string[];
+  /** Its secrets, each VARIABLE=VAULT/NAME. */
+  secrets?: readonly string[];
+  /** Its paths, each PATH or PATH:rw. */
+  paths?: readonly string[];
   /** Jobs that must succeed first. */
   after?: (Job | string)[];
   /** Passed to the handler. */
@@ -134,6 +141,15 @@ export interface Job {
   result(options?: CallOptions): Promise<unknown>;
   /** Cancels the job and asks its handler to stop. False if it had ended or was ending. */
   cancel(options?: CallOptions): Promise<boolean>;
+  /**
+   * When this job or `other` exits abnormally, so does the other. A job is then cancelled. With `trap`, this workflow
+   * gets the signal "exit" instead.
+   */
+  link(other: Party, options?: CallOptions & { trap?: boolean | undefined }): Promise<void>;
+  unlink(other: Party, options?: CallOptions): Promise<void>;
+  /** Sends this workflow the signal "exit", with `name`, `reason` and `message`, when `other` exits. */
+  monitor(other: Party, options?: CallOptions): Promise<void>;
+  demonitor(other: Party, options?: CallOptions): Promise<void>;
   /** Ends the job as cancelled, at once and without compensations. It needs no worker. False if it had ended. */
   terminate(reason?: string, options?: CallOptions): Promise<boolean>;
   /** Runs a failed, cancelled or paused job again. Errors: INVALID_ARGUMENT for any other job. */

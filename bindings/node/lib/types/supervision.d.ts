@@ -2,6 +2,7 @@ import type { DaemonExit, DaemonGroupInfo, DaemonMember, HostInfo } from '../gen
 import type { Bytes, CallOptions } from '../index.js';
 import type { DaemonEventOptions, DaemonHandle } from './daemon.js';
 import type { Handle, Reader } from './handle.js';
+import type { Job } from './jobs.js';
 
 /** A daemon for a supervisor to run, under the name "SUPERVISOR/NAME". */
 export interface Child {
@@ -17,11 +18,33 @@ export interface Child {
   shutdownMs?: number | undefined;
 }
 
+/** A job for a supervisor to run. Each start submits a new job, whose id is `job` in `members()`. */
+export interface JobChild {
+  /** The job's kind. */
+  job: string;
+  name: string;
+  /** Bytes or a JSON value, of up to 64 KiB. */
+  payload?: unknown;
+  /** Restart it always, only if it has not succeeded (the default), or never. */
+  restart?: 'permanent' | 'transient' | 'temporary' | undefined;
+  /** Only a worker that has all of them runs the job. */
+  tags?: readonly string[] | undefined;
+  /** Failed attempts before the job fails, which is an exit: 1 by default. */
+  attemptsMax?: number | undefined;
+  /** After so long an attempt fails. */
+  attemptTimeoutMs?: number | undefined;
+  /** How long a restart waits for the cancelled handler to return: 5,000 by default. */
+  shutdownMs?: number | undefined;
+}
+
+/** The other side of a link or a monitor: a daemon, its name, or a job. */
+export type Party = DaemonHandle | Job | string;
+
 /** A supervisor as the child of another. If it gives up, its parent restarts it. */
 export interface Supervisor
   extends Pick<SupervisorOptions, 'strategy' | 'restartsMax' | 'periodMs' | 'backoffMs' | 'backoffMaxMs'> {
   name: string;
-  children: readonly (Child | Supervisor)[];
+  children: readonly (Child | JobChild | Supervisor)[];
 }
 
 /** Where and how a group's members run. */
@@ -64,7 +87,7 @@ export interface DaemonGroup extends Handle {
   /** Resizes a replica or standby group. Shrinking deletes the last replicas and their state. */
   resize(size: number, options?: CallOptions): Promise<void>;
   /** Starts a further child of a supervisor. The name "INNER/NAME" gives it to the nested supervisor INNER. */
-  add(child: Child | Supervisor, options?: CallOptions): Promise<void>;
+  add(child: Child | JobChild | Supervisor, options?: CallOptions): Promise<void>;
   /** Shuts down the child that was added by this name, and deletes it with its state and its own children. */
   remove(child: string, options?: CallOptions): Promise<void>;
   /** Makes a supervisor that gave up start its children again. */
@@ -76,11 +99,11 @@ export interface DaemonGroup extends Handle {
 /** The methods of a daemon handle that concern exits. */
 export interface Supervised {
   /** When one of the two exits abnormally, so does the other. With `trap`, this one gets `onExit` instead. */
-  link(other: DaemonHandle | string, options?: CallOptions & { trap?: boolean | undefined }): Promise<void>;
-  unlink(other: DaemonHandle | string, options?: CallOptions): Promise<void>;
+  link(other: Party, options?: CallOptions & { trap?: boolean | undefined }): Promise<void>;
+  unlink(other: Party, options?: CallOptions): Promise<void>;
   /** Calls this daemon's `onExit` when `other` exits. */
-  monitor(other: DaemonHandle | string, options?: CallOptions): Promise<void>;
-  demonitor(other: DaemonHandle | string, options?: CallOptions): Promise<void>;
+  monitor(other: Party, options?: CallOptions): Promise<void>;
+  demonitor(other: Party, options?: CallOptions): Promise<void>;
   /** Monitors the daemon from this program. If it has exited, that exit comes first. The last is "stopped". */
   exits(options?: CallOptions): Promise<Reader<DaemonExit>>;
   /** Makes the daemon exit with the reason "killed". Its state is kept. */
@@ -91,8 +114,13 @@ export interface Supervised {
 
 /** The methods of `node.daemons` for supervisors, groups and hosts. */
 export interface Supervising {
-  /** Starts the children in order, and restarts them when they throw, exit or lose their host. */
-  supervise(name: string, children: readonly (Child | Supervisor)[], options?: SupervisorOptions): Promise<DaemonGroup>;
+  /**
+   * Starts the children in order, and restarts them when they throw, exit or lose their host. It does not wait for a
+   * child that is a job, or for the children after one.
+   */
+  supervise(
+    name: string, children: readonly (Child | JobChild | Supervisor)[], options?: SupervisorOptions,
+  ): Promise<DaemonGroup>;
   /** Keeps `size` daemons "NAME/0", "NAME/1", ... running and evenly spread. Each has its own state. */
   replicaGroup(kind: string, name: string, size: number, options?: DaemonGroupOptions): Promise<DaemonGroup>;
   /** Starts `size` daemons "NAME/0", "NAME/1", ... from one snapshot of `parent`. */

@@ -11,6 +11,7 @@ from .._base._aio_run import Items, result_of, run
 from .._base._durations import Duration
 from .._base._handles import AsyncHandle, opening
 from .._base._lifetime import NodeBase
+from .._base._party import Party
 from .._base._reader import AsyncReader
 from .._base._types import Bytes
 from .._base._values import to_positive
@@ -20,7 +21,7 @@ from ..errors import AspenError
 from . import _fleet
 from ._daemon_event import refuse_in_daemon
 from ._daemons import Reference
-from ._fleet import Child, Strategy, Supervisor, child_lists, life_of, name_of
+from ._fleet import Child, JobChild, Strategy, Supervisor, child_lists, life_of, name_of
 
 
 class DaemonExits(AsyncReader[DaemonExit]):
@@ -64,7 +65,7 @@ class DaemonGroup(_fleet.GroupReference, AsyncHandle):
         """As `aspen.DaemonGroup.resize`."""
         await run(_api.daemon_group_resize(self._node, self.name, size, life=self._life, timeout=timeout))
 
-    async def add(self, child: Child | Supervisor, *, timeout: Duration | None = None) -> None:
+    async def add(self, child: Child | JobChild | Supervisor, *, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonGroup.add`."""
         await run(
             _api.daemon_supervisor_add(self._node, self.name, **child_lists([child]), life=self._life, timeout=timeout)
@@ -87,39 +88,21 @@ class DaemonGroup(_fleet.GroupReference, AsyncHandle):
 class Supervised(Reference):
     """The methods of a daemon handle that concern exits."""
 
-    async def link(self, other: Reference | str, *, trap: bool = False, timeout: Duration | None = None) -> None:
+    async def link(self, other: Party | str, *, trap: bool = False, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonHandle.link`."""
-        call = _api.daemon_link(
-            self._node,
-            self.name,
-            name_of(other),
-            trap=trap,
-            life=self._life,
-            other_life=life_of(other),
-            timeout=timeout,
-        )
-        await run(call)
+        await run(self._relate(_api.daemon_link, other, timeout, trap=trap))
 
-    async def unlink(self, other: Reference | str, *, timeout: Duration | None = None) -> None:
+    async def unlink(self, other: Party | str, *, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonHandle.unlink`."""
-        call = _api.daemon_unlink(
-            self._node, self.name, name_of(other), life=self._life, other_life=life_of(other), timeout=timeout
-        )
-        await run(call)
+        await run(self._relate(_api.daemon_unlink, other, timeout))
 
-    async def monitor(self, other: Reference | str, *, timeout: Duration | None = None) -> None:
+    async def monitor(self, other: Party | str, *, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonHandle.monitor`."""
-        call = _api.daemon_monitor(
-            self._node, self.name, name_of(other), life=self._life, other_life=life_of(other), timeout=timeout
-        )
-        await run(call)
+        await run(self._relate(_api.daemon_monitor, other, timeout))
 
-    async def demonitor(self, other: Reference | str, *, timeout: Duration | None = None) -> None:
+    async def demonitor(self, other: Party | str, *, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonHandle.demonitor`."""
-        call = _api.daemon_demonitor(
-            self._node, self.name, name_of(other), life=self._life, other_life=life_of(other), timeout=timeout
-        )
-        await run(call)
+        await run(self._relate(_api.daemon_demonitor, other, timeout))
 
     @opening
     async def exits(self, *, timeout: Duration | None = None) -> DaemonExits:
@@ -144,7 +127,7 @@ class Supervising:
     async def supervise(
         self,
         name: str,
-        children: Iterable[Child | Supervisor],
+        children: Iterable[Child | JobChild | Supervisor],
         *,
         strategy: Strategy = "one_for_one",
         restarts_max: int = 5,

@@ -13,6 +13,7 @@ from .._base._calls import Call, Pages, _nothing, to_number
 from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
+from .._base._party import Party
 from .._base._types import Bytes
 from .._blobs._blob_calls import put_options
 from .._tracing._interceptors import Sending
@@ -373,7 +374,7 @@ class Listing(Pages[DaemonInfo]):
         return page
 
 
-class Reference:
+class Reference(Party):
     """The state of a blocking or asyncio daemon handle."""
 
     def __init__(self, node: NodeBase, info: DaemonInfo, life: int = 0) -> None:
@@ -384,6 +385,9 @@ class Reference:
 
     def __repr__(self) -> str:
         return f"<daemon {self.name!r} of kind {self.kind!r}>"
+
+    def _party(self) -> tuple[str, int]:
+        return self.name, self._life
 
     def _close(self) -> None:
         """A reference holds only a name, so there is nothing to release."""

@@ -16,7 +16,7 @@ from .._base._lifetime import NodeBase
 from .._base._listing import Listing
 from .._base._reader import Source
 from .._base._values import to_positive
-from .._jobs._job_calls import JobBase, encode
+from .._jobs._job_calls import encode
 from ..errors import NotFound
 from ._daemons import Reference
 
@@ -91,12 +91,7 @@ def name_of(daemon: Reference | str) -> str:
     return daemon.name if isinstance(daemon, Reference) else to_name(daemon, "daemon name")
 
 
-def party_of(other: Reference | JobBase | str) -> str:
-    """The name of a daemon or a job in a link or a monitor."""
-    return other._party if isinstance(other, JobBase) else name_of(other)
-
-
-def life_of(daemon: Reference | JobBase | str) -> int:
+def life_of(daemon: Reference | str) -> int:
     return daemon._life if isinstance(daemon, Reference) else 0
 
 

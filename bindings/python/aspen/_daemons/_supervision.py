@@ -13,6 +13,7 @@ from .._api_gen import DaemonExit, DaemonGroupInfo, DaemonMember, HostInfo
 from .._base._durations import Duration
 from .._base._handles import Handle
 from .._base._lifetime import NodeBase
+from .._base._party import Party
 from .._base._reader import Reader
 from .._base._run import result_of, run, walk
 from .._base._types import Bytes
@@ -23,7 +24,7 @@ from ..errors import AspenError
 from . import _fleet
 from ._daemon_event import refuse_in_daemon
 from ._daemons import Reference
-from ._fleet import Child, Strategy, Supervisor, child_lists, life_of, name_of
+from ._fleet import Child, JobChild, Strategy, Supervisor, child_lists, life_of, name_of
 
 
 class DaemonExits(Reader[DaemonExit]):
@@ -68,7 +69,7 @@ class DaemonGroup(_fleet.GroupReference, Handle):
         """Resizes a replica or standby group. Shrinking deletes the last replicas and their state."""
         run(_api.daemon_group_resize(self._node, self.name, size, life=self._life, timeout=timeout))
 
-    def add(self, child: Child | Supervisor, *, timeout: Duration | None = None) -> None:
+    def add(self, child: Child | JobChild | Supervisor, *, timeout: Duration | None = None) -> None:
         """Starts a further child of a supervisor. The name "INNER/NAME" gives it to the nested supervisor INNER."""
         run(_api.daemon_supervisor_add(self._node, self.name, **child_lists([child]), life=self._life, timeout=timeout))
 
@@ -89,39 +90,24 @@ class DaemonGroup(_fleet.GroupReference, Handle):
 class Supervised(Reference):
     """The methods of a daemon handle that concern exits."""
 
-    def link(self, other: Reference | str, *, trap: bool = False, timeout: Duration | None = None) -> None:
-        """When one of the two exits abnormally, so does the other. With `trap`, this one gets `on_exit` instead."""
-        call = _api.daemon_link(
-            self._node,
-            self.name,
-            name_of(other),
-            trap=trap,
-            life=self._life,
-            other_life=life_of(other),
-            timeout=timeout,
-        )
-        run(call)
+    def link(self, other: Party | str, *, trap: bool = False, timeout: Duration | None = None) -> None:
+        """When one of the two exits abnormally, so does the other. With `trap`, this one gets `on_exit` instead.
 
-    def unlink(self, other: Reference | str, *, timeout: Duration | None = None) -> None:
+        `other` is a daemon, its name, or a job.
+        """
+        run(self._relate(_api.daemon_link, other, timeout, trap=trap))
+
+    def unlink(self, other: Party | str, *, timeout: Duration | None = None) -> None:
         """Removes a link in both directions."""
-        call = _api.daemon_unlink(
-            self._node, self.name, name_of(other), life=self._life, other_life=life_of(other), timeout=timeout
-        )
-        run(call)
+        run(self._relate(_api.daemon_unlink, other, timeout))
 
-    def monitor(self, other: Reference | str, *, timeout: Duration | None = None) -> None:
-        """Calls this daemon's `on_exit` when `other` exits."""
-        call = _api.daemon_monitor(
-            self._node, self.name, name_of(other), life=self._life, other_life=life_of(other), timeout=timeout
-        )
-        run(call)
+    def monitor(self, other: Party | str, *, timeout: Duration | None = None) -> None:
+        """Calls this daemon's `on_exit` when `other`, a daemon or a job, exits."""
+        run(self._relate(_api.daemon_monitor, other, timeout))
 
-    def demonitor(self, other: Reference | str, *, timeout: Duration | None = None) -> None:
+    def demonitor(self, other: Party | str, *, timeout: Duration | None = None) -> None:
         """Removes a monitor."""
-        call = _api.daemon_demonitor(
-            self._node, self.name, name_of(other), life=self._life, other_life=life_of(other), timeout=timeout
-        )
-        run(call)
+        run(self._relate(_api.daemon_demonitor, other, timeout))
 
     def exits(self, *, timeout: Duration | None = None) -> DaemonExits:
         """Monitors the daemon from this program. If it has exited, that exit comes first."""
@@ -144,7 +130,7 @@ class Supervising:
     def supervise(
         self,
         name: str,
-        children: Iterable[Child | Supervisor],
+        children: Iterable[Child | JobChild | Supervisor],
         *,
         strategy: Strategy = "one_for_one",
         restarts_max: int = 5,
@@ -159,6 +145,7 @@ class Supervising:
 
         It gives up after more than `restarts_max` restarts within `period`. The delay before a restart doubles from
         `backoff` (0.1 s) to `backoff_max` (10 s). Errors: AlreadyExists, NotFound (no host fits), RemoteError.
+        It does not wait for a child that is a job, or for the children after one.
         """
         call = _api.daemon_supervise(
             self._node,

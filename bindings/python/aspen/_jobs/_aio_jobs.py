@@ -17,13 +17,14 @@ from .._base._durations import Duration
 from .._base._handles import opening
 from .._base._lazy import _flow_base, _flow_steps, _job_worker
 from .._base._namespace import Namespace
+from .._base._party import Party
 from .._base._types import Bytes
 from .._base._values import from_unix_ms, to_unix_ms
 from .._queue._aio_queue import Worker
 from .._tracing._interceptors import Sending
 from ..errors import InvalidArgument
 from . import _job_calls
-from ._job_calls import JobBase, JobListing, JobOptions, decode, encode, known, to_event
+from ._job_calls import JobBase, JobListing, JobOptions, SubmitOptions, decode, encode, known, to_event
 
 T = TypeVar("T")
 
@@ -56,6 +57,22 @@ class Job(JobBase):
     async def signal(self, name: str, value: object = None, *, timeout: Duration | None = None) -> None:
         """As `aspen.Job.signal`."""
         await run(_api.jobs_signal(self._node, self.id, name, *encode(value, "signal's value"), timeout=timeout))
+
+    async def link(self, other: Party | str, *, trap: bool = False, timeout: Duration | None = None) -> None:
+        """As `aspen.Job.link`."""
+        await run(self._relate(_api.daemon_link, other, timeout, trap=trap))
+
+    async def unlink(self, other: Party | str, *, timeout: Duration | None = None) -> None:
+        """As `aspen.Job.unlink`."""
+        await run(self._relate(_api.daemon_unlink, other, timeout))
+
+    async def monitor(self, other: Party | str, *, timeout: Duration | None = None) -> None:
+        """As `aspen.Job.monitor`."""
+        await run(self._relate(_api.daemon_monitor, other, timeout))
+
+    async def demonitor(self, other: Party | str, *, timeout: Duration | None = None) -> None:
+        """As `aspen.Job.demonitor`."""
+        await run(self._relate(_api.daemon_demonitor, other, timeout))
 
     async def get(self, name: str, default: Any = None, *, returns: Any = Any, timeout: Duration | None = None) -> Any:
         """As `aspen.Job.get`."""
@@ -98,7 +115,7 @@ class Jobs(Namespace):
         after: Iterable[JobBase | str] = (),
         headers: Mapping[str, str] | None = None,
         timeout: Duration | None = None,
-        **options: Unpack[JobOptions],
+        **options: Unpack[SubmitOptions],
     ) -> Job:
         """As `aspen.Jobs.submit`."""
         with Sending(self._node, "job_submit", kind, headers) as sent:
@@ -116,7 +133,7 @@ class Jobs(Namespace):
         after: Iterable[JobBase | str] = (),
         headers: Mapping[str, str] | None = None,
         timeout: Duration | None = None,
-        **options: Unpack[JobOptions],
+        **options: Unpack[SubmitOptions],
     ) -> builtins.list[Job]:
         """As `aspen.Jobs.submit_many`."""
         with Sending(self._node, "job_submit", kind, headers, payloads) as sent:

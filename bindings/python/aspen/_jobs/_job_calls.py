@@ -13,6 +13,7 @@ from .._base._calls import Call, Pages
 from .._base._durations import Duration
 from .._base._lifetime import NodeBase
 from .._base._listing import Listing
+from .._base._party import Party
 from .._base._values import to_count
 from .._payload._codec import reply_reader
 from .._rpc import _rpc
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from ._job_attempt import JobAttempt
 
 current: ContextVar[JobAttempt] = ContextVar("aspen.current_job")
+_RIGHTS = ("allow", "secrets", "paths")
 
 
 class JobOptions(TypedDict, total=False):
@@ -42,6 +44,17 @@ class JobOptions(TypedDict, total=False):
     """How long the finished job is kept; by default a day, or 14 days if it has failed."""
 
 
+class SubmitOptions(JobOptions, total=False):
+    """The options of a job that a program submits. With any of these three, the job gets no other rights."""
+
+    allow: Iterable[str]
+    """Its permissions, as for a ticket."""
+    secrets: Iterable[str]
+    """Its secrets, each VARIABLE=VAULT/NAME."""
+    paths: Iterable[str]
+    """Its paths, each PATH or PATH:rw."""
+
+
 def encode(value: object, what: str, declared: bool = False) -> tuple[bytes, bool]:
     data, encoding = _rpc.encode(value, what, declared)
     return data, encoding == _native.ENCODING_JSON
@@ -55,6 +68,13 @@ def known(options: JobOptions) -> JobOptions:
     for unknown in options.keys() - JobOptions.__optional_keys__:
         raise TypeError(f"unknown option {unknown!r}; the options are {', '.join(JobOptions.__annotations__)}")
     return options
+
+
+def submitted(options: SubmitOptions) -> dict[str, Any]:
+    """The keyword arguments of the generated functions."""
+    for unknown in options.keys() - SubmitOptions.__optional_keys__:
+        raise TypeError(f"unknown option {unknown!r}; the options are {', '.join(SubmitOptions.__annotations__)}")
+    return {**options, "confined": any(options.get(name) is not None for name in _RIGHTS)} if options else {}
 
 
 def to_event(row: _api.JobsEventRow) -> _api.JobEvent:
@@ -84,7 +104,7 @@ class JobListing(Pages[_api.JobInfo]):
         return page
 
 
-class JobBase:
+class JobBase(Party):
     def __init__(self, node: NodeBase, id: str) -> None:
         self._node = node
         self.id = to_name(id, "job id")
@@ -92,10 +112,8 @@ class JobBase:
     def __repr__(self) -> str:
         return f"<job {self.id}>"
 
-    @property
-    def _party(self) -> str:
-        """Its name in links and monitors."""
-        return f"{self.id}.job"
+    def _party(self) -> tuple[str, int]:
+        return f"{self.id}.job", 0
 
     def _result(self, timeout: Duration | None, returns: Any) -> Call[Any]:
         read = reply_reader(returns)
@@ -126,7 +144,7 @@ def submit(
     dedup_id: str | None,
     after: Iterable[JobBase | str],
     timeout: Duration | None,
-    options: JobOptions,
+    options: SubmitOptions,
     sent: Sending,
     active_id: str | None = None,
     signal: tuple[str, object] | None = None,
@@ -155,7 +173,7 @@ def submit(
         signal_value=value,
         signal_json=is_json,
         timeout=timeout,
-        **known(options),
+        **submitted(options),
     )
 
 

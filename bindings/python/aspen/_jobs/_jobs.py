@@ -18,6 +18,7 @@ from .._base._defaults import to_option
 from .._base._durations import Duration
 from .._base._lazy import _flow, _flow_base, _flow_steps, _job_worker
 from .._base._namespace import Namespace
+from .._base._party import Party
 from .._base._run import handler_loop, run, walk
 from .._base._types import Bytes
 from .._base._values import from_unix_ms, to_unix_ms
@@ -25,7 +26,7 @@ from .._queue._queue import Worker
 from .._tracing._interceptors import Sending
 from ..errors import InvalidArgument
 from . import _job_calls
-from ._job_calls import JobBase, JobListing, JobOptions, decode, encode, known, to_event
+from ._job_calls import JobBase, JobListing, JobOptions, SubmitOptions, decode, encode, known, to_event
 
 T = TypeVar("T")
 
@@ -64,6 +65,25 @@ class Job(JobBase):
         Errors: InvalidArgument with the reason "signals_closed", if it has ended or has closed its signals.
         """
         run(_api.jobs_signal(self._node, self.id, name, *encode(value, "signal's value"), timeout=timeout))
+
+    def link(self, other: Party | str, *, trap: bool = False, timeout: Duration | None = None) -> None:
+        """When this job or `other`, a job or a daemon, exits abnormally, so does the other. A job is then cancelled.
+
+        With `trap`, this workflow gets the signal "exit" instead of being cancelled.
+        """
+        run(self._relate(_api.daemon_link, other, timeout, trap=trap))
+
+    def unlink(self, other: Party | str, *, timeout: Duration | None = None) -> None:
+        """Removes a link in both directions."""
+        run(self._relate(_api.daemon_unlink, other, timeout))
+
+    def monitor(self, other: Party | str, *, timeout: Duration | None = None) -> None:
+        """Sends this workflow the signal "exit", with `name`, `reason` and `message`, when `other` exits."""
+        run(self._relate(_api.daemon_monitor, other, timeout))
+
+    def demonitor(self, other: Party | str, *, timeout: Duration | None = None) -> None:
+        """Removes a monitor."""
+        run(self._relate(_api.daemon_demonitor, other, timeout))
 
     def get(self, name: str, default: Any = None, *, returns: Any = Any, timeout: Duration | None = None) -> Any:
         """The value that the workflow last published with `flow.set(name, ...)`, or `default`. It needs no worker."""
@@ -106,13 +126,16 @@ class Jobs(Namespace):
         after: Iterable[JobBase | str] = (),
         headers: Mapping[str, str] | None = None,
         timeout: Duration | None = None,
-        **options: Unpack[JobOptions],
+        **options: Unpack[SubmitOptions],
     ) -> Job:
         """Returns once the job is durable. It starts after `delay`, and when the jobs of `after` have succeeded.
 
         While a job with the same `dedup_id` is retained, that one is returned instead. So is an unfinished job with the
         same `active_id`. The returned job gets `signal`, a name and a value, in the same write. The handler finds
         `headers` in `aspen.current_job().headers`.
+
+        With `allow`, `secrets` or `paths`, even an empty one, the job gets only those rights. Only `aspen worker` and
+        WebAssembly hosts take such a job.
         """
         with Sending(self._node, "job_submit", kind, headers) as sent:
             call = _job_calls.submit(
@@ -129,7 +152,7 @@ class Jobs(Namespace):
         after: Iterable[JobBase | str] = (),
         headers: Mapping[str, str] | None = None,
         timeout: Duration | None = None,
-        **options: Unpack[JobOptions],
+        **options: Unpack[SubmitOptions],
     ) -> builtins.list[Job]:
         """Submits up to 1,000 jobs of 1 MiB in total: all of them, or none."""
         with Sending(self._node, "job_submit", kind, headers, payloads) as sent:

@@ -13,21 +13,26 @@ from .._base._calls import Call, _nothing
 from .._base._durations import Duration, to_nanoseconds
 from .._base._handles import AsyncHandle, opening
 from .._base._lifetime import NodeBase
+from .._base._values import to_positive
 from .._daemons import _daemons
 from .._daemons._aio_daemon_node import DaemonHandle
-from .._daemons._daemons import SpawnOptions
+from .._daemons._aio_supervision import DaemonGroup
+from .._daemons._daemons import Reference, SpawnOptions
+from .._daemons._fleet import Child, JobChild, Strategy, Supervisor, child_lists, life_of, name_of
 from .._jobs._aio_jobs import Job
-from .._jobs._job_calls import JobBase, JobOptions, encode, known, to_ids
+from .._jobs._job_calls import JobBase, SubmitOptions, encode, submitted, to_ids
 from .._tracing._interceptors import Sending
+from ._scope_base import ScopeBase, opening_call
 
 
-class Scope(AsyncHandle):
+class Scope(ScopeBase, AsyncHandle):
     """As `aspen.Scope`, for asyncio."""
 
-    def __init__(self, node: NodeBase, handle: _native.Scope) -> None:
-        self._node = node
-        self._handle = handle
-        self._closed = False
+    @opening
+    async def scope(self, *, name: str = "", deadline: Duration | None = None) -> Scope:
+        """As `aspen.Scope.scope`."""
+        call = opening_call(partial(_native.scope_open_inner, self._handle), None, name, deadline)
+        return Scope(self._node, await run(call), deadline, self)
 
     async def submit(
         self,
@@ -38,13 +43,13 @@ class Scope(AsyncHandle):
         after: Iterable[JobBase | str] = (),
         headers: Mapping[str, str] | None = None,
         timeout: Duration | None = None,
-        **options: Unpack[JobOptions],
+        **options: Unpack[SubmitOptions],
     ) -> Job:
         """As `aspen.Scope.submit`."""
         with Sending(self._node, "job_submit", kind, headers) as sent:
             body, ids = (encode(payload, "payload"), to_ids(after))
             call = _api.scope_submit(
-                self._handle, kind, *body, delay=delay, after=ids, timeout=timeout, **sent.named(), **known(options)
+                self._handle, kind, *body, delay=delay, after=ids, timeout=timeout, **sent.named(), **submitted(options)
             )
             return Job(self._node, await run(call))
 
@@ -63,6 +68,102 @@ class Scope(AsyncHandle):
         await run(Call(partial(_native.scope_spawn, self._handle, *arguments), _nothing))
         return DaemonHandle(self._node, *await run(_daemons.info_and_life(self._node, name, timeout)))
 
+    @opening
+    async def supervise(
+        self,
+        name: str,
+        children: Iterable[Child | JobChild | Supervisor],
+        *,
+        strategy: Strategy = "one_for_one",
+        restarts_max: int = 5,
+        period: Duration = 60,
+        backoff: Duration | None = None,
+        backoff_max: Duration | None = None,
+        spread: str | None = None,
+        volatile: bool = False,
+        timeout: Duration | None = None,
+    ) -> DaemonGroup:
+        """As `aspen.Scope.supervise`."""
+        call = _api.scope_supervise(
+            self._handle,
+            name,
+            **child_lists(children),
+            strategy=strategy,
+            restarts_max=to_positive(restarts_max, "restarts_max"),
+            period=period,
+            backoff=backoff,
+            backoff_max=backoff_max,
+            spread=spread,
+            volatile=volatile,
+            timeout=timeout,
+        )
+        return DaemonGroup(self._node, _api.DaemonGroupRow(name, "supervisor", 0, "", await run(call)))
+
+    @opening
+    async def replica_group(
+        self,
+        kind: str,
+        name: str,
+        size: int,
+        *,
+        tags: Iterable[str] | None = None,
+        where: str = "",
+        spread: str | None = None,
+        volatile: bool = False,
+        timeout: Duration | None = None,
+    ) -> DaemonGroup:
+        """As `aspen.Scope.replica_group`."""
+        call = _api.scope_replica_group(
+            self._handle, kind, name, size, tags=tags, where=where, spread=spread, volatile=volatile, timeout=timeout
+        )
+        return DaemonGroup(self._node, _api.DaemonGroupRow(name, "replica", size, "", await run(call)))
+
+    @opening
+    async def fork_group(
+        self,
+        parent: Reference | str,
+        name: str,
+        size: int,
+        *,
+        tags: Iterable[str] | None = None,
+        where: str = "",
+        spread: str | None = None,
+        volatile: bool = False,
+        timeout: Duration | None = None,
+    ) -> DaemonGroup:
+        """As `aspen.Scope.fork_group`."""
+        call = _api.scope_fork_group(
+            self._handle,
+            name_of(parent),
+            name,
+            size,
+            tags=tags,
+            where=where,
+            spread=spread,
+            volatile=volatile,
+            parent_life=life_of(parent),
+            timeout=timeout,
+        )
+        return DaemonGroup(self._node, _api.DaemonGroupRow(name, "fork", size, "", await run(call)))
+
+    @opening
+    async def standby_group(
+        self,
+        kind: str,
+        name: str,
+        size: int,
+        *,
+        tags: Iterable[str] | None = None,
+        where: str = "",
+        spread: str | None = None,
+        timeout: Duration | None = None,
+    ) -> DaemonGroup:
+        """As `aspen.Scope.standby_group`."""
+        call = _api.scope_standby_group(
+            self._handle, kind, name, size, tags=tags, where=where, spread=spread, timeout=timeout
+        )
+        return DaemonGroup(self._node, _api.DaemonGroupRow(name, "standby", size, "", await run(call)))
+
     async def close(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.Scope.close`."""
         try:
@@ -70,10 +171,6 @@ class Scope(AsyncHandle):
                 await run(Call(partial(_native.scope_finish, self._handle, to_nanoseconds(timeout)), _nothing))
         finally:
             self._close()
-
-    def _close(self) -> None:
-        self._closed = True
-        self._handle.close()
 
     async def __aexit__(self, *exception: object) -> None:
         await self.close()
@@ -83,7 +180,7 @@ class Scoping(NodeBase):
     """The method of a node that opens scopes."""
 
     @opening
-    async def scope(self, *, lease: Duration | None = None) -> Scope:
+    async def scope(self, *, lease: Duration | None = None, name: str = "", deadline: Duration | None = None) -> Scope:
         """As `aspen.Node.scope`."""
-        submit = partial(_native.scope_open, self._native, to_nanoseconds(lease, "lease"), "", 0, 0)
-        return Scope(self, await run(Call(submit, _native.take_scope)))
+        call = opening_call(partial(_native.scope_open, self._native), lease, name, deadline)
+        return Scope(self, await run(call), deadline)
