@@ -82,7 +82,10 @@ std::string broken_permission_rule(const Membership& powers, const Grant& grant)
   }
   if (Result<> valid = check_allow(grant.allow); !valid) return "is malformed: " + valid.error().message;
   for (const Allow& allow : grant.allow) {
-    const StoredName prefix = split_store(allow.prefix);
+    StoredName prefix = split_store(allow.prefix);
+    // The right to call one service does not cover those whose names begin with its name.
+    const Bytes longer = Bytes(prefix.name) + '-';
+    if (allow.permission == Permission::call && !prefix.name.empty()) prefix.name = longer;
     const bool held = can_name_store(allow.permission) ? allows_in_store(powers, allow.permission, prefix)
                                                        : powers.allows(allow.permission, allow.prefix);
     if (held && (grant.kind == GrantKind::node || powers.allows(Permission::invite, allow.prefix))) continue;

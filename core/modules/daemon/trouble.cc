@@ -22,7 +22,8 @@ std::optional<Error> failure_of(const Record& record) {
 
 std::string phase_of(const Stored& stored) {
   const Record& record = stored.record;
-  if (record.phase == Phase::exited) return to_string(record.phase);
+  const bool awaits_turn = record.policy.is_job() && record.exit.count == 0;
+  if (record.phase == Phase::exited && !awaits_turn) return to_string(record.phase);
   if (record.policy.is_job()) return record.phase == Phase::running ? "running" : "waiting";
   if (record.notes.trouble == Trouble::diverged) return "diverged";
   if (is_stuck(stored)) return "stuck";

@@ -61,8 +61,7 @@ rt::Task<Result<>> Scopes::end(rt::Cx& cx, std::shared_ptr<Scope> scope) {
 
 rt::Task<Result<>> Scopes::end_jobs(rt::Cx& cx, Scope& scope) {
   for (jobs::OwnedJob& job : scope.jobs) {
-    if (scope.deadline <= cx.now())
-      std::ignore = co_await jobs_.stop_job(cx, job.id(), "the deadline of " + scope.label + " has passed");
+    if (scope.deadline <= cx.now()) std::ignore = co_await jobs_.stop_job(cx, job.id(), scope.overdue);
     ASPEN_CO_CHECK(co_await job.cancel(cx, *context_.store));
   }
   for (; !scope.jobs.empty(); scope.jobs.pop_front()) {

@@ -29,10 +29,10 @@ struct Scopes::Scope {
   }
 
   const DurationNs ttl;
-  std::string label;  // for people
   jobs::board::OwnInScope own;
   size_t depth = 1;
   TimeNs deadline = kNever;
+  std::string overdue;                        // for people: whose deadline that is
   std::vector<std::shared_ptr<Scope>> inner;  // the oldest first
   bool has_had_inner = false;
   module::Lease lease;  // of its daemons and groups, from the first one on

@@ -60,14 +60,18 @@ Result<uint64_t> Scopes::add(rt::Cx& cx, const ScopeOptions& options, const std:
   const DurationNs ttl_max = options.deadline != 0 ? std::max(options.deadline, coord::kTtlDefault) : kNever;
   const auto scope = std::make_shared<Scope>(*context_.store, std::min(options.lease, ttl_max));
   const std::string id = fmt::format("{:016x}", cx.env().random_u64());
-  scope->label = "the scope " + (options.name.empty() ? id.substr(0, 8) : fmt::format("{:?}", options.name));
-  scope->own = {
-      outer ? outer->own.path + '/' + id : id,
-      std::string(jobs::board::cut_text(scope->label, jobs::board::kCauseBytesMax / 2)) + " has ended"};
+  const std::string label =
+      "the scope " + (options.name.empty() ? id.substr(0, 8) : fmt::format("{:?}", options.name));
+  scope->own = {outer ? outer->own.path + '/' + id : id,
+                std::string(jobs::board::cut_text(label, jobs::board::kCauseBytesMax / 2)) + " has ended"};
   if (options.deadline != 0) scope->deadline = cx.after(options.deadline);
+  scope->overdue = fmt::format("the deadline of {} has passed", label);
   if (outer) {
     scope->depth = outer->depth + 1;
-    if (!ASPEN_MUTANT("scope-outlasts-outer")) scope->deadline = std::min(scope->deadline, outer->deadline);
+    if (outer->deadline < scope->deadline && !ASPEN_MUTANT("scope-outlasts-outer")) {
+      scope->deadline = outer->deadline;
+      scope->overdue = outer->overdue;
+    }
     std::erase_if(outer->inner, [](const auto& one) { return one->has_let_go; });
     if (!ASPEN_MUTANT("scope-outlasts-outer")) outer->inner.push_back(scope);
     outer->has_had_inner = true;
@@ -81,7 +85,7 @@ Result<uint64_t> Scopes::add(rt::Cx& cx, const ScopeOptions& options, const std:
 Result<std::shared_ptr<Scopes::Scope>> Scopes::find_open(uint64_t id) const {
   const auto found = scopes_.find(id);
   if (found != scopes_.end() && found->second->deadline <= context_.executor.now())
-    return fail(Code::DEADLINE_EXCEEDED, "the deadline of {} has passed", found->second->label);
+    return fail(Code::DEADLINE_EXCEEDED, "{}", found->second->overdue);
   if (found != scopes_.end() && found->second->is_fenced) return lease_ended();
   if (found == scopes_.end() || found->second->closed)
     return fail(Code::INVALID_ARGUMENT, "the scope is closed; open a new one");

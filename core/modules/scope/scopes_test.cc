@@ -113,7 +113,7 @@ TEST_F(ScopeTest, ADeadlineEndsInnerScopesTooAndIsNamed) {
   const auto result =
       member_.with<Jobs, jobs::Value>([](Jobs& all, rt::Cx& cx) { return all.result(cx, "k/1"); });
   EXPECT_EQ(result.error().message,
-            "job k/1 was cancelled, because the deadline of the scope \"part\" has passed");
+            "job k/1 was cancelled, because the deadline of the scope \"request\" has passed");
   EXPECT_THAT(submit(owner, scope, "k"), StartsWith("DEADLINE_EXCEEDED"));
 }
 
