@@ -197,6 +197,16 @@ TEST(Permissions, AreParsedIntoACanonicalList) {
   EXPECT_FALSE(parse_allow({"call:" + std::string(256, 'x')}));
 }
 
+TEST_F(TicketTest, TheRightToCallOneServiceIsNotPassedOnAsAPrefix) {
+  const auto allowing = [](const std::vector<std::string>& allow) {
+    return Grant{.roles = kRoleClient, .allow = parse_allow(allow).value()};
+  };
+  const Ticket team = crypto::invite(root_.id(), {}, root_, allowing({"call:pay ", "invite"})).value();
+  const KeyPair key = KeyPair::from_seed(team.invitation_seed);
+  EXPECT_TRUE(crypto::invite(team.network, team.chain, key, allowing({"call:pay "})));
+  EXPECT_FALSE(crypto::invite(team.network, team.chain, key, allowing({"call:pay"})));
+}
+
 TEST_F(TicketTest, OnlyAnAdministratorMakesNewShares) {
   auto from = [](const Ticket& parent, const Grant& limits) {
     return crypto::invite(parent.network, parent.chain, KeyPair::from_seed(parent.invitation_seed), limits)
