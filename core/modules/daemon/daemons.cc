@@ -317,7 +317,7 @@ class DaemonModule final : public Daemons, public module::Inspected {
   rt::Task<Result<Info>> describe_fully(rt::Cx& cx, const std::string& name, const Stored& stored) {
     Info info = describe(name, stored);
     info.identity = identity_of(services_, name, stored);
-    if (!stored.owner && is_alive(stored) && info.problem.empty()) {
+    if (!stored.owner && is_alive(stored) && !stored.record.policy.is_job() && info.problem.empty()) {
       ASPEN_CO_CHECK(co_await services_.mesh.enter(cx));
       const auto hosts = services_.mesh.providers(mesh::OfferKind::daemon_kind, info.kind);
       const auto signs = [&](const mesh::Peer* host) {

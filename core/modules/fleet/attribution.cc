@@ -45,6 +45,7 @@ class Attribution {
     for (kv::Op& op : transaction_.then) {
       if (writes_attributed_rows(op)) ASPEN_CHECK(take(op));
     }
+    for (const Bytes& key : changed_) ASPEN_CHECK(check_jobs(key));
     // Groups come first, because members copy their authorities.
     for (const auto& [key, op] : records_) {
       if (op->kind == kv::Op::Kind::put && is_in(key, Area::daemon_group)) ASPEN_CHECK(put_group(*op));
@@ -66,6 +67,7 @@ class Attribution {
   Result<> take(kv::Op& op) {
     const bool puts = op.kind == kv::Op::Kind::put;
     if (!puts && op.kind != kv::Op::Kind::erase) return unattributable();
+    if (puts || !op.key.contains('\0')) changed_.insert(op.key.substr(0, op.key.find('\0')));
     if (!op.key.contains('\0')) return records_.emplace(op.key, &op).second ? Result<>() : unattributable();
     if (is_in(op.key, Area::daemon_group)) take_deed(op);
     if (!authority_pattern(op.key)) return {};
@@ -76,6 +78,18 @@ class Attribution {
     last = Principal::of(authors_, writer_, last.tags ? &*last.tags : nullptr);
     authorities_[op.key] = op.value = codec::encode(authority);
     return {};
+  }
+
+  // Members submit and cancel jobs as these rows say, so `daemon` alone does not suffice to change them.
+  Result<> check_jobs(const Bytes& key) const {
+    if (writer_.require_some(crypto::Permission::admin) || ASPEN_MUTANT("job-record-unguarded")) return {};
+    ASPEN_TRY(const kv::GetReply got, rows_(key));
+    if (!got.record) return {};
+    if (is_in(key, Area::daemon_group))
+      return codec::decode<GroupSpec>(got.record->value, "group").value_or(GroupSpec{}).check_jobs(writer_);
+    const Result<Record> record = codec::decode<Record>(got.record->value, "daemon record");
+    if (!record || !record->policy.is_job() || record->phase == Phase::stopping) return {};
+    return writer_.require(crypto::Permission::job, record->kind);
   }
 
   void take_deed(const kv::Op& op) {
@@ -181,6 +195,7 @@ class Attribution {
   const module::Attributor::Rows& rows_;
   kv::Transaction& transaction_;
   std::map<Bytes, const kv::Op*> records_;  // of daemons and groups
+  std::set<Bytes> changed_;                 // those, and those with a row that the transaction puts
   std::map<Bytes, Bytes> authorities_;      // that the transaction puts
   std::map<std::string, Managing> groups_;
   std::vector<kv::Op> added_;

@@ -45,7 +45,7 @@ rt::Task<Result<>> Controller::campaign(rt::Cx& cx, const Group& group) {
   const Bytes self = codec::encode(Owner{services_.id(), services_.node.identity.session});
   ASPEN_CO_TRY(const kv::GetReply got, co_await store_.get(cx, {key()}));
   term_ = got.record && got.record->value == self ? got.record->mod_revision : 0;
-  if (got.record) co_return Result<>();
+  if (got.record || !group.spec.check_jobs(services_.node.identity.membership)) co_return Result<>();
   ASPEN_CO_TRY(const kv::LeaseId lease, co_await lease_.get(cx));
   dirty_ = true;
   ASPEN_CO_CHECK(co_await guarded(group).put(key(), self, lease).commit(cx, store_));
@@ -80,6 +80,11 @@ rt::Task<Result<TimeNs>> Controller::reconcile(rt::Cx& cx) {
     if (action == Supervisor::Action::Kind::start) {
       ASPEN_CO_CHECK(co_await start_member(cx, group, index, edit));
       restarts += !member.exists() || member.record.epoch > 0 ? 1 : 0;
+      continue;
+    }
+    if (action == Supervisor::Action::Kind::renew) {
+      member.record.exit = {member.record.exit.count, ExitKind::shutdown};
+      edit.update(group.member_name(index), member);
       continue;
     }
     const bool temporary = group.spec.members[index].restart == actor::Restart::temporary;

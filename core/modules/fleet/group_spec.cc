@@ -19,6 +19,13 @@ const JobChild* GroupSpec::job_of(size_t member) const {
   return found != jobs->end() ? &*found : nullptr;
 }
 
+Result<> GroupSpec::check_jobs(const crypto::Membership& ticket) const {
+  for (size_t i = 0; i < members.size(); ++i) {
+    if (job_of(i) != nullptr) ASPEN_CHECK(ticket.require(crypto::Permission::job, members[i].kind));
+  }
+  return {};
+}
+
 Record Group::new_record(size_t index) const {
   Record record{.kind = spec.members[index].kind, .phase = Phase::recovering};
   record.policy = {spec.members[index].placement, name, spec.type == GroupKind::supervisor};

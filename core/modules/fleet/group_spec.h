@@ -97,6 +97,8 @@ struct GroupSpec {
 
   // Null if that member is a daemon.
   const JobChild* job_of(size_t member) const;
+  // PERMISSION_DENIED unless that ticket may submit each of its jobs.
+  Result<> check_jobs(const crypto::Membership& ticket) const;
   static void fields(auto& self, auto& field) {
     field("type", self.type, {.max = std::to_underlying(GroupKind::standby)});
     field("strategy", self.options.strategy, {.max = std::to_underlying(actor::Strategy::rest_for_one)});

@@ -132,9 +132,11 @@ rt::Task<Result<>> GroupClient::wait_started(rt::Cx& cx, std::string name, uint6
     if (!group.spec.failure.empty()) co_return fail(code::REMOTE_ERROR, "{}", group.spec.failure);
     bool started = true;
     for (const auto& [key, slot] : layout_of(group)) {
-      if (key <= after || key > last || slot.node.nested) continue;
+      if (key > last || slot.node.nested) continue;
       const Record& record = group.members[slot.members[0]].record;
-      if (record.policy.is_job()) break;  // it waits for a worker, and the later children for it
+      // A job waits for a worker, and the later children for it.
+      if (record.policy.is_job() && (key > after || record.phase == Phase::recovering)) break;
+      if (key <= after) continue;
       if (record.failure) co_return std::unexpected(*record.failure);
       started = started && (record.phase == Phase::running || record.exit.is_final);
     }

@@ -28,6 +28,17 @@ bool should_restart(const Group& group, size_t index) {
   return exit.kind != ExitKind::normal && exit.kind != ExitKind::stopped;
 }
 
+std::vector<size_t> succeeded_jobs(const Group& group, const Slot& slot) {
+  std::vector<size_t> found;
+  for (const size_t index : slot.members) {
+    if (!group.has(index) || group.spec.members[index].restart != actor::Restart::transient) continue;
+    const Stored& member = group.members[index];
+    if (member.record.policy.is_job() && !is_alive(member) && member.record.exit.kind == ExitKind::normal)
+      found.push_back(index);
+  }
+  return found;
+}
+
 }  // namespace
 
 Supervisor::Supervisor(const Group& group, uint64_t seed, TimeNs now)
@@ -93,6 +104,7 @@ void Supervisor::nest(const Slot& slot) {
 void Supervisor::mark_started(uint64_t key) {
   children_.at(key).expect = Expect::up;
   children_.at(key).has_started = true;
+  children_.at(key).renews = false;
   feed(Supervision::Started{key});
 }
 
@@ -145,6 +157,8 @@ void Supervisor::settle(const Group& group, const Layout& layout) {
     for (const auto& [key, child] : children_) {
       if (finished_) return;
       const Slot& slot = layout.at(key);
+      const bool is_due = child.expect == Expect::start && !child.nested;
+      if (is_due && child.renews && !succeeded_jobs(group, slot).empty()) continue;
       changed = (slot.node.nested ? compare_nested(group, layout, slot) : compare(group, slot)) || changed;
     }
   }
@@ -202,9 +216,10 @@ bool Supervisor::compare_nested(const Group& group, const Layout& layout, const 
   if (!nested.finished_) return false;
   const auto reason = actor::ExitReason::error({code::REMOTE_ERROR, nested.failure_});
   by_message_ = nested.by_message_;
+  if (child.expect != Expect::stop && child.expect != Expect::ask) renew_with(key);
   child.nested.reset();
   child.expect = Expect::down;
-  child.blocks_next = grouped_;
+  child.blocks_next = is_grouped();
   feed(Supervision::Exited{key, reason, key_ != 0 || !by_message_});
   return true;
 }
@@ -216,9 +231,11 @@ void Supervisor::exited(const Group& group, const Slot& slot) {
   const bool supervises = group.spec.type == GroupKind::supervisor;
   const bool at_fault = exit.kind != ExitKind::lost && exit.kind != ExitKind::shutdown;
   Child& child = children_.at(slot.node.key);
+  if (child.expect == Expect::up && exit.kind != ExitKind::shutdown && should_restart(group, index))
+    renew_with(slot.node.key);
   child.expect = Expect::down;
   child.handled = exit_identity(group, index);
-  child.blocks_next = supervises && (exit.kind == ExitKind::shutdown || grouped_);
+  child.blocks_next = supervises && (exit.kind == ExitKind::shutdown || is_grouped());
   actor::ExitReason reason;
   if (should_restart(group, index)) reason = actor::ExitReason::error({code::REMOTE_ERROR, exit_text(exit)});
   if (at_fault) by_message_ = exit.is_by_message();
@@ -226,11 +243,22 @@ void Supervisor::exited(const Group& group, const Slot& slot) {
                            at_fault});
 }
 
+void Supervisor::renew_with(uint64_t failed) {
+  if (ASPEN_MUTANT("job-stage-not-renewed")) return;
+  for (auto& [key, child] : children_) {
+    const bool follows = strategy_ == actor::Strategy::rest_for_one && key > failed;
+    child.renews = child.renews || key == failed || follows || strategy_ == actor::Strategy::one_for_all;
+  }
+}
+
 void Supervisor::collect(const Group& group, const Layout& layout, std::vector<Action>& actions) {
   for (auto& [key, child] : children_) {
     const Slot& slot = layout.at(key);
     if (child.nested) child.nested->collect(group, layout, actions);
-    if (slot.node.nested) continue;
+    const bool renews = child.renews && !child.nested;
+    const std::vector<size_t> succeeded = renews ? succeeded_jobs(group, slot) : std::vector<size_t>();
+    for (const size_t index : succeeded) actions.push_back({Action::Kind::renew, index});
+    if (slot.node.nested || !succeeded.empty()) continue;
     const size_t index = slot.members[0];
     const Stored& member = group.members[index];
     const bool asks = child.expect == Expect::ask || child.expect == Expect::asked;

@@ -26,6 +26,7 @@ class Supervisor {
       retire,  // mark its exit as final
       ask,     // to shut down; not repeated
       force,   // stop it, because its shutdown time is over
+      renew,   // mark a job that has succeeded as shut down, so that it restarts with its siblings
     };
     Kind kind;
     size_t member;
@@ -49,16 +50,15 @@ class Supervisor {
     bool blocks_next = false;                    // the next start waits until it runs
     bool has_started = false;
     bool removing = false;
+    bool renews = false;                      // a restart includes it, so its jobs run again
     std::unique_ptr<Supervisor> nested = {};  // unless it is down
   };
 
   Supervisor(const actor::SupervisionOptions& options, uint64_t key, uint64_t seed, TimeNs now)
-      : core_(options, {}, seed),
-        grouped_(options.strategy != actor::Strategy::one_for_one),
-        key_(key),
-        seed_(seed),
-        now_(now) {}
+      : core_(options, {}, seed), strategy_(options.strategy), key_(key), seed_(seed), now_(now) {}
 
+  // Its children restart together.
+  bool is_grouped() const { return strategy_ != actor::Strategy::one_for_one; }
   void feed(const actor::Supervision::Input& input);
   void add(const Group& group, const Slot& slot, bool blocks_next);
   void nest(const Slot& slot);
@@ -72,10 +72,11 @@ class Supervisor {
   bool compare(const Group& group, const Slot& slot);
   bool compare_nested(const Group& group, const Layout& layout, const Slot& slot);
   void exited(const Group& group, const Slot& slot);
+  void renew_with(uint64_t failed);
   void collect(const Group& group, const Layout& layout, std::vector<Action>& actions);
 
   actor::Supervision core_;
-  bool grouped_;  // its children restart together
+  actor::Strategy strategy_;
   uint64_t key_;  // of its node; 0: the root
   uint64_t seed_;
   TimeNs now_;

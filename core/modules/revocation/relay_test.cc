@@ -13,6 +13,8 @@ struct StorelessHost final : Host {
   rt::Task<Result<NodeId>> leader(rt::Cx&) override { co_return none(); }
   rt::Task<Result<bool>> remove_member(rt::Cx&, NodeId) override { co_return none(); }
   void cut_off() override {}
+  std::string own_ticket() const override { return {}; }
+  bool has_ended(kv::LeaseId /*lease*/) const override { return false; }
   Result<> take_new_ticket(const std::function<Result<>(const crypto::Membership&)>& /*is_wanted*/) override {
     return fail(Code::NOT_FOUND, "no file");
   }

@@ -31,6 +31,11 @@ class JobKeeperTest : public node::ClusterTest {
     member_.node->post(
         [=](module::ModuleSet& modules) { modules.get<jobs::Jobs>().fail(worker, token, "boom", false); });
   }
+  void finish_attempt(uint64_t worker, uint64_t token) {
+    member_.node->post(
+        [=](module::ModuleSet& modules) { modules.get<jobs::Jobs>().succeed(worker, token, "", false); });
+  }
+  uint64_t exits(size_t member) { return call(&Fleet::members, "line", 0)->at(member).exits; }
 
   daemon::DaemonNode member_{open(options(node::Mode::found, "db"))};
 };
@@ -47,12 +52,27 @@ TEST_F(JobKeeperTest, AFailedStageRestartsWithThoseAfterItOnceTheyHaveReturned) 
   fail_attempt(worker, first[1].token);
   EXPECT_EQ(next(worker).token, first[2].token);
   EXPECT_THAT(info("k/3").error, HasSubstr("its supervisor \"line\" has shut it down"));
-  const auto last_has_exited = [this] { return call(&Fleet::members, "line", 0)->at(2).exits > 0; };
-  for (int i = 0; i < 200; ++i) ASSERT_FALSE(last_has_exited());
+  for (int i = 0; i < 200; ++i) ASSERT_EQ(exits(2), 0);
   fail_attempt(worker, first[2].token);
   EXPECT_EQ(next(worker).payload, "b");
   EXPECT_EQ(next(worker).payload, "c");
   EXPECT_EQ(info("k/1").state, "running");
+}
+
+TEST_F(JobKeeperTest, AStageThatHasSucceededRunsAgainAfterAnEarlierOneFails) {
+  const daemon::SupervisorOptions options{.strategy = "rest_for_one",
+                                          .settings = {"job=bytes", "job=bytes", "strategy=one_for_one", "job=bytes"},
+                                          .payloads = {"a", "b", "", "c"}};
+  ASSERT_TRUE(call(&Fleet::supervise, "line", {"a", "b", "s", "s/c"}, {"k", "k", "", "k"}, options));
+  const uint64_t worker = call(&jobs::Jobs::work, "k", {.concurrency = 9}).value();
+  const std::array first{next(worker), next(worker), next(worker)};
+  for (const size_t stage : {0, 2}) finish_attempt(worker, first[stage].token);
+  ASSERT_TRUE(eventually([&] { return exits(0) > 0 && exits(3) > 0; }));
+  fail_attempt(worker, first[1].token);
+  ASSERT_TRUE(eventually([&] { return info("k/4").state == "running"; }));
+  EXPECT_EQ(next(worker).payload, "b");
+  ASSERT_TRUE(eventually([&] { return info("k/5").state == "running"; }));
+  EXPECT_EQ(call(&Fleet::members, "line", 0)->at(0).job, "k/1");
 }
 
 TEST_F(JobKeeperTest, AMonitorIsToldOnceAndALinkNamesItsCause) {
@@ -86,8 +106,22 @@ TEST_F(JobKeeperTest, ATicketGetsNoJobThatItCouldNotSubmit) {
     ASPEN_CO_CHECK(co_await edit.commit(cx, *daemons.services().node.store));
     co_return Result<>();
   }));
-  ASSERT_TRUE(eventually([&] { return call(&Fleet::members, "line", 0)->at(0).exits > 0; }));
+  ASSERT_TRUE(eventually([&] { return exits(0) > 0; }));
   EXPECT_THAT(call(&jobs::Jobs::list, "k", "", "").value(), testing::IsEmpty());
+}
+
+TEST_F(JobKeeperTest, ADaemonTicketCannotEndOrRepeatAJob) {
+  const std::string ticket = member_.ticket({.allow = crypto::parse_allow({"daemon:"}).value()}).value();
+  daemon::DaemonNode client(open(options(node::Mode::client, "", ticket)));
+  ASSERT_TRUE(call(&Fleet::supervise, "line", {"a"}, {"k"}, {.settings = {"job=bytes"}}));
+  ASSERT_TRUE(eventually([&] { return info("k/1").state == "ready"; }));
+  const auto kill = [](Fleet& fleet, rt::Cx& cx) { return fleet.kill(cx, "line/a", "", 0); };
+  const auto stop = [](Fleet& fleet, rt::Cx& cx) { return fleet.stop_group(cx, "line", 0); };
+  ASSERT_FALSE(client.with<Fleet>(kill));
+  EXPECT_EQ(client.with<Fleet>(kill).error().code, Code::PERMISSION_DENIED);
+  EXPECT_EQ(client.with<Fleet>(stop).error().code, Code::PERMISSION_DENIED);
+  EXPECT_EQ(exits(0), 0);
+  EXPECT_EQ(call(&daemon::Daemons::list, "")->at(0).problem, "");
 }
 
 }  // namespace
