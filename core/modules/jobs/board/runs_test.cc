@@ -125,6 +125,22 @@ TEST_F(RunsTest, LostWorkersPauseARunThatWouldCompensate) {
   EXPECT_EQ(rows_under(row_key("k", Table::diverged, {})), 1U);
 }
 
+TEST_F(RunsTest, APausedRunOutlivesTheWorkerThatARollbackKills) {
+  take();
+  advance(0, {{{.key = "1 a"}}});
+  for (uint32_t failed = 1; failed < kAttemptsDefault; ++failed) {
+    run(Finish{worker_, receipt_, Ending::failure, {"bug"}});
+    machine_.advance(kBackoffMax);
+    take();
+  }
+  suspend(Diverged{std::string(kRaisedMark) + "bug"});
+  machine_.advance(1);
+  take();
+  machine_.expire(worker_.lease);
+  machine_.advance();
+  EXPECT_EQ(status(), Status::ready);
+}
+
 TEST_F(RunsTest, ARepeatedWriteHasNoSecondEffectAndTheSameAnswers) {
   take();
   for (int i = 0; i < 2; ++i) {

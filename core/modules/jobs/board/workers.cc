@@ -61,6 +61,10 @@ Result<> Board::abandon(const Claim& claim) {
     ASPEN_TRY(JobRow job, require(id));
     ASPEN_TEST_ASSERT(job.status == Status::running && job.worker == claim.id);
     ASPEN_CHECK(end_attempt(job));
+    // A run that has failures but no error was paused. A rollback wakes it, perhaps for a worker it has
+    // killed.
+    const bool was_paused = job.workflow && job.error.empty() && ends_runs();
+    if (was_paused && !ASPEN_MUTANT("run-fails-in-rollback")) job.failures = 0;
     ASPEN_CHECK(fail_attempt(job, std::string(kWorkerLostCause), true, false));
     ASPEN_CHECK(store(job));
   }
