@@ -8,7 +8,7 @@ SAME(pointers_are_64_bit, sizeof(void*) == 8);
 SAME(event_size, sizeof(aspen_event_t) == 32);
 SAME(event_op, offsetof(aspen_event_t, op) == 8);
 SAME(event_status, offsetof(aspen_event_t, status) == 16);
-SAME(node_options_size, sizeof(aspen_node_options_t) == 312);
+SAME(node_options_size, sizeof(aspen_node_options_t) == 320);
 SAME(node_options_object_capacity, offsetof(aspen_node_options_t, object_capacity_bytes) == 208);
 SAME(node_options_tags, offsetof(aspen_node_options_t, tags) == 120);
 SAME(node_options_key_file, offsetof(aspen_node_options_t, key_file) == 136);
@@ -25,6 +25,7 @@ SAME(node_options_drift, offsetof(aspen_node_options_t, clock_drift_ppm_max) == 
 SAME(node_options_restore, offsetof(aspen_node_options_t, restore_from) == 104);
 SAME(node_options_cache, offsetof(aspen_node_options_t, cache_bytes) == 112);
 SAME(node_options_defaults, offsetof(aspen_node_options_t, defaults) == 288);
+SAME(node_options_during_restore, offsetof(aspen_node_options_t, during_restore) == 312);
 SAME(backup_options_size, sizeof(aspen_backup_options_t) == 56);
 SAME(backup_options_code, offsetof(aspen_backup_options_t, code) == 24);
 SAME(backup_options_stream, offsetof(aspen_backup_options_t, stream) == 16);

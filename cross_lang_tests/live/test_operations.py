@@ -58,7 +58,7 @@ def test_dead_letters_and_neglected_jobs_are_reported(cluster: Cluster) -> None:
     eventually(lambda: answer(cluster, "top", "--interval", "100ms")["jobs"] == [row])
     deployed = "".join((ROOT / "deploy" / name).read_text() for name in ("alerts.yml", "grafana-dashboard.json"))
     exported = set(re.findall(r"aspen_jobs_\w+", command(cluster, "metrics").stdout))
-    only_in_trouble = {"aspen_jobs_results_kept_seconds", "aspen_jobs_revoked"}
+    only_in_trouble = {"aspen_jobs_results_kept_seconds", "aspen_jobs_revoked", "aspen_jobs_paused_runs"}
     assert set(re.findall(r"aspen_jobs_\w+", deployed)) <= exported | only_in_trouble
 
 
