@@ -16,6 +16,7 @@
 #include "core/lab/operations/operator.h"
 #include "core/lab/operations/scaling.h"
 #include "core/lab/oracles/kv_check.h"
+#include "core/lab/oracles/totals.h"
 #include "core/lab/workloads/actor_load.h"
 #include "core/lab/workloads/backup_drill.h"
 #include "core/lab/workloads/blob_load.h"
@@ -55,7 +56,6 @@ namespace {
 
 constexpr size_t kNodesMax = 9;
 constexpr DurationNs kDurationMax = 24 * 3600 * kSecond;
-constexpr size_t kAccounts = 8;
 constexpr DurationNs kSetUpLimit = 60 * kSecond;
 // So many seeds in a row share one world, to cancel its work at every point.
 constexpr uint64_t kInjectionSeeds = 128;
@@ -118,45 +118,6 @@ Scenario with_hosts(ScenarioInfo info, DurationNs pause_mean = 200 * kMillisecon
           .script = writer,
           .every = every,
           .load = load<L>};
-}
-
-int value_of(Cluster& cluster, const Bytes& key) {
-  auto reply = cluster.member(0).replica()->machine().get({key});
-  return reply && reply->record ? std::atoi(reply->record->value.c_str()) : 0;
-}
-
-void check_counter(World& world, Cluster& cluster) {
-  int sure = 0;
-  int maybe = 0;
-  for (const Operation& operation : cluster.history().operations()) {
-    const WriteCall* write = operation.write();
-    if (write == nullptr) continue;
-    if (operation.ok() && write->reply.succeeded) ++sure;
-    if (operation.ambiguous()) ++maybe;
-  }
-  int value = value_of(cluster, kCounterKey);
-  if (value < sure || value > sure + maybe) {
-    world.violate("counter", fmt::format("the counter is {} after {} acknowledged and {} doubtful increments",
-                                         value, sure, maybe));
-  }
-}
-
-void check_bank(World& world, Cluster& cluster) {
-  constexpr int kSum = static_cast<int>(kAccounts) * kAccountOpening;
-  for (const Operation& operation : cluster.history().operations()) {
-    auto* range = std::get_if<RangeCall>(&operation.call);
-    if (range == nullptr || !operation.ok()) continue;
-    if (range->request.start > account_key(0) || range->reply.more) continue;  // not all of them
-    int sum = 0;
-    for (const kv::KeyRecord& entry : range->reply.entries) sum += std::atoi(entry.record.value.c_str());
-    if (sum != kSum) {
-      return world.violate(
-          "bank", fmt::format("the accounts held {} instead of {}: {}", sum, kSum, lab::describe(operation)));
-    }
-  }
-  int sum = 0;
-  for (size_t i = 0; i < kAccounts; ++i) sum += value_of(cluster, account_key(i));
-  if (sum != kSum) world.violate("bank", fmt::format("the accounts hold {} instead of {}", sum, kSum));
 }
 
 // A member is removed by a committed change, its stores are emptied, and it joins again as a new one. Or the

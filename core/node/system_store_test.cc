@@ -106,8 +106,8 @@ TEST_F(SystemStoreTest, ItIsBackedUpVerifiedAndRestored) {
     const auto report = nlohmann::json::parse(verify_directory(root_.path(dir), [] { return false; })->json);
     EXPECT_EQ(report["ok"], true);
     EXPECT_EQ(report[part]["keys"], 0);
-    // The backup's own audit entry is written in the background.
-    EXPECT_TRUE(report[part]["system_keys"] == 1 || report[part]["system_keys"] == 2) << report;
+    // The history's id and the backup's own audit entry are written in the background.
+    EXPECT_TRUE(report[part]["system_keys"] >= 1 && report[part]["system_keys"] <= 3) << report;
   }
   NodeOptions restoring = options(Mode::embedded, "b");
   restoring.restore_from = root_.path("backup");

@@ -85,7 +85,7 @@ class Scenario:
         return Running(members, number, Data())
 
     @staticmethod
-    def stores_of(node: aspen.Node, data: Data) -> Iterator[tuple[str, aspen.Store]]:
+    def stores_of(node: aspen.Node, data: Data) -> Iterator[tuple[str, aspen.Store | aspen.Node]]:
         return ((name, node.store(name) if name else node) for name in data.keys)
 
     def write(self, cluster: Running | None = None) -> None:

@@ -5,6 +5,8 @@
 namespace aspen::coord {
 namespace {
 
+constinit uint64_t leapt = 0;  // by restores
+
 // A new object has no state, which counts as 0.
 void store(Object& object, uint64_t number) {
   if (number != 0 || any_bool()) object.state() = sortable(number);
@@ -48,13 +50,15 @@ THEOREM(counter) {
 THEOREM(sequence) {
   AnyObject sequence;
   const uint64_t highest = any_up_to(INT64_MAX);  // of all numbers so far
-  store(sequence, highest);
+  leapt = any_up_to(uint64_t{1} << 62U);
+  given(leapt <= highest);
+  store(sequence, highest - leapt);
   const SequenceRequest request{any_between<uint32_t>(0, UINT32_MAX)};
 
   const Result<Bytes> reply = kSequenceRules.apply(sequence, step_of(request));
   if (!reply) return;
   const uint64_t first = from_sortable(*reply);
-  const uint64_t stored = from_sortable(sequence.state());
+  const uint64_t stored = from_sortable(sequence.state()) + leapt;
   prove("a block is above all earlier numbers", first > highest);
   prove("a sequence stores the end of the block",
         all_hold(stored == first + request.count - 1, stored >= first, stored <= INT64_MAX));
@@ -93,3 +97,7 @@ THEOREM(rate_limiter_expiry) {
 }
 
 }  // namespace aspen::coord
+
+aspen::Result<aspen::module::History> aspen::module::history_of(coord::Object& /*object*/) {
+  return History{.leapt = coord::leapt};
+}

@@ -19,6 +19,7 @@ struct Tracked {
 
 struct AnyQueue;
 constinit AnyQueue* current = nullptr;
+constinit uint64_t first_revision = 0;  // after a restore
 
 void add_row(Rows& rows, uint64_t id, ItemRow row);
 
@@ -169,7 +170,8 @@ void Rows::unlink(List& list, uint64_t id) {
 
 THEOREM(queue_put) {
   AnyQueue any(gone);
-  given(any.subject.id == any.state.last_id + 1);
+  first_revision = any_up_to(kCountMax);
+  given(any.subject.id == std::max(any.state.last_id, first_revision) + 1);
   const Put put{{"data"}, any_between<DurationNs>(0, kDelayMax), any.subject.row.key};
   if (!any.backlog.put(put).refusal) {
     any.subject.in[gone] = 0;
@@ -272,3 +274,7 @@ Result<std::vector<kv::KeyRecord>> Object::scan(Bytes /*start*/, Bytes /*end*/, 
 }
 
 }  // namespace aspen::coord
+
+aspen::Result<aspen::module::History> aspen::module::history_of(coord::Object& /*object*/) {
+  return History{.first_revision = coord::queue::first_revision};
+}

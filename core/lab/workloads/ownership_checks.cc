@@ -130,6 +130,13 @@ void OwnershipLoad::check_restarts(const std::vector<jobs::Info>& all) {
 rt::Task<Result<>> OwnershipLoad::audit(rt::Cx& cx, Visit at) {
   module::ModuleSet& modules = at.engine->modules();
   ASPEN_CO_CHECK(co_await check_order(cx, at));
+  // In the world's time, because a wrong clock moves the times in a job's row.
+  for (const auto& [id, since] : std::map(linked_)) {
+    if (at.dead() || world_.now() - since < kLinkedTime * 3 / 4) continue;
+    ASPEN_CO_TRY(const jobs::Info job, co_await modules.get<jobs::Jobs>().info(cx, id));
+    if (job.finished_ms == 0) world_.violate("links end", id + " has outlived its link");
+  }
+  if (at.dead()) co_return Result<>();
   ASPEN_CO_TRY(const auto daemons, co_await modules.get<daemon::Daemons>().list(cx, ""));
   for (const auto& one : daemons) {
     if (one.name != kWatcherName) co_return fail(Code::INTERNAL, "daemon {} is left", one.name);
@@ -146,9 +153,6 @@ rt::Task<Result<>> OwnershipLoad::audit(rt::Cx& cx, Visit at) {
   ASPEN_CO_CHECK(co_await all_jobs_of(cx, at, kOwnedKind));
   ASPEN_CO_TRY(const auto linked, co_await all_jobs_of(cx, at, kLinkedKind));
   for (const jobs::Info& job : linked) {
-    if (linked_.contains(job.id) && job.started_ms != 0 &&
-        (job.finished_ms - job.started_ms) * kMillisecond >= kLinkedTime)
-      world_.violate("links end", job.id + " has outlived its link");
     if (linked_.contains(job.id) && job.state == "cancelled" &&
         !job.error.starts_with("it was cancelled, because of its link"))
       world_.violate("links end", job.id + " says: " + job.error);

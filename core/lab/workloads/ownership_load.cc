@@ -148,7 +148,7 @@ rt::Task<Result<>> OwnershipLoad::link_jobs(rt::Cx& cx, Visit at) {
   for (size_t i = 0; i < made.size() && !at.dead(); ++i)
     ASPEN_CO_CHECK(co_await fleet.link(cx, made[i].id + ".job", made[(i + 1) % 3].id + ".job", false, 0, 0));
   if (at.dead()) co_return Result<>();
-  linked_.insert({made[0].id, made[1].id});
+  linked_[made[0].id] = linked_[made[1].id] = world_.now();
   if (++monitors_ > kWatchedJobsMax) co_return Result<>();
   std::ignore = co_await modules.get<daemon::Daemons>().spawn_with(cx, kOwnedKind, kWatcherName, {});
   if (at.dead()) co_return Result<>();

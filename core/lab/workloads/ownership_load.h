@@ -56,7 +56,7 @@ class OwnershipLoad final : public Load {
   std::map<uint64_t, uint64_t> hosts_;  // the incarnation that runs one, by machine
   uint64_t last_number_ = 0;
   std::vector<Item> items_;                         // that were acknowledged
-  std::set<std::string> linked_;                    // jobs whose links were all acknowledged
+  std::map<std::string, TimeNs> linked_;            // jobs, and when all their links were acknowledged
   std::set<std::string> monitored_;                 // likewise
   std::map<std::string, std::set<uint64_t>> told_;  // the positions of the watcher's events, by job
   size_t monitors_ = 0;

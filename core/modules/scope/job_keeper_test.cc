@@ -60,9 +60,10 @@ TEST_F(JobKeeperTest, AFailedStageRestartsWithThoseAfterItOnceTheyHaveReturned) 
 }
 
 TEST_F(JobKeeperTest, AStageThatHasSucceededRunsAgainAfterAnEarlierOneFails) {
-  const daemon::SupervisorOptions options{.strategy = "rest_for_one",
-                                          .settings = {"job=bytes", "job=bytes", "strategy=one_for_one", "job=bytes"},
-                                          .payloads = {"a", "b", "", "c"}};
+  const daemon::SupervisorOptions options{
+      .strategy = "rest_for_one",
+      .settings = {"job=bytes", "job=bytes", "strategy=one_for_one", "job=bytes"},
+      .payloads = {"a", "b", "", "c"}};
   ASSERT_TRUE(call(&Fleet::supervise, "line", {"a", "b", "s", "s/c"}, {"k", "k", "", "k"}, options));
   const uint64_t worker = call(&jobs::Jobs::work, "k", {.concurrency = 9}).value();
   const std::array first{next(worker), next(worker), next(worker)};
