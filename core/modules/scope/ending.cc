@@ -30,8 +30,7 @@ void Scopes::watch(const std::shared_ptr<Scope>& scope) {
       if (co_await module::within(task, module::kInnerTime,
                                   [&](rt::Cx& ending) { return end(ending, scope); }))
         co_return Result<>();
-      std::ignore = co_await scope->wait_idle(task);
-      co_return co_await let_go(task, *scope);
+      co_return co_await abandon(task, scope);
     });
     co_return Result<>();
   });
@@ -100,20 +99,24 @@ void Scopes::close(uint64_t id) {
   const auto entry = scopes_.extract(id);
   if (!entry) return;
   entry.mapped()->shut();
-  tasks_.spawn("scope close", [scope = entry.mapped()](rt::Cx& cx) -> rt::Task<Result<>> {
-    std::ignore = co_await scope->wait_idle(cx);  // when the node closes, all operations have ended
-    co_return co_await let_go(cx, *scope);
-  });
+  tasks_.spawn("scope close", [scope = entry.mapped()](rt::Cx& cx) { return abandon(cx, scope); });
+}
+
+// Only a closing node cancels this. It has cancelled end() too, which still uses the scope until it returns.
+rt::Task<Result<>> Scopes::abandon(rt::Cx& cx, std::shared_ptr<Scope> scope) {
+  if (!co_await scope->wait_idle(cx)) {
+    const rt::Cx::Mask mask(cx);
+    std::ignore = co_await scope->wait_idle(cx);
+  }
+  co_return co_await let_go(cx, *scope);
 }
 
 // The cluster does the rest, as after a crash.
 rt::Task<Result<>> Scopes::let_go(rt::Cx& cx, Scope& scope) {
   scope.has_let_go = true;
   if (scope.watcher) scope.watcher->cancel({rt::CancelKind::user, "the scope is closed"});
-  for (const std::shared_ptr<Scope>& inner : std::exchange(scope.inner, {})) {
-    std::ignore = co_await inner->wait_idle(cx);
-    std::ignore = co_await let_go(cx, *inner);
-  }
+  for (const std::shared_ptr<Scope>& inner : std::exchange(scope.inner, {}))
+    std::ignore = co_await abandon(cx, inner);
   scope.jobs.clear();
   if (!scope.renewer) co_return Result<>();
   std::exchange(scope.renewer, std::nullopt)->cancel({rt::CancelKind::user, "the scope is closed"});

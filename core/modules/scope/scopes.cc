@@ -30,7 +30,7 @@ rt::Task<Result<>> Scopes::stop(rt::Cx& cx) {
   keeper_.stop();
   tasks_.cancel();
   const auto scopes = std::exchange(scopes_, {});
-  for (const auto& [id, scope] : scopes) std::ignore = co_await let_go(cx, *scope);
+  for (const auto& [id, scope] : scopes) std::ignore = co_await abandon(cx, scope);
   co_return Result<>();
 }
 

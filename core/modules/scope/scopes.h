@@ -91,6 +91,7 @@ class Scopes final : public module::Module {
   rt::Task<Result<>> end(rt::Cx& cx, std::shared_ptr<Scope> scope);
   rt::Task<Result<>> end_jobs(rt::Cx& cx, Scope& scope);
   rt::Task<Result<>> end_daemons(rt::Cx& cx, Scope& scope);
+  static rt::Task<Result<>> abandon(rt::Cx& cx, std::shared_ptr<Scope> scope);
   static rt::Task<Result<>> let_go(rt::Cx& cx, Scope& scope);
 
   const module::Context context_;
