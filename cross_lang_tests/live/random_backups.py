@@ -103,7 +103,7 @@ class Scenario:
             blob = self.random.randbytes(50_000)
             data.blobs[node.blobs.put(blob)] = blob
 
-    def issue_ids(self, name: str, store: aspen.Store) -> None:
+    def issue_ids(self, name: str, store: aspen.Store | aspen.Node) -> None:
         with store.kv.grant(60) as lease, store.lock("lock", ttl=60) as held:
             ids = {"lease": int(lease), "token": held.token, "job": store.jobs.submit("kind", 1).id}
         ids |= {"item": store.queue("queue").put("x"), "number": store.sequence("sequence", block=2).next()}
