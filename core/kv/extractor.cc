@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <set>
 
 #include "core/base/utf8.h"
 #include "core/kv/index_limits.h"
@@ -50,6 +51,22 @@ void shorten_text(TupleItem& item) {
   if (text == nullptr || text->utf8.size() <= size) return;
   while (size < text->utf8.size() && (text->utf8[size] & 0xc0) == 0x80) ++size;  // within a character
   item = TupleItem(Text{text->utf8.substr(0, size)});
+}
+
+// A scan takes 1 and 1.0 for one value, so it would list a record with both twice. The first one stays.
+void drop_equal_numbers(Tuple& items) {
+  const auto is_double = [](const TupleItem& item) { return item.get<double>() != nullptr; };
+  if (items.size() < 2 || std::ranges::none_of(items, is_double)) return;
+  std::set<long double> seen;
+  Tuple kept;
+  for (TupleItem& item : items) {
+    std::optional<long double> number;
+    if (const auto* small = item.get<int64_t>()) number = static_cast<long double>(*small);
+    if (const auto* large = item.get<uint64_t>()) number = static_cast<long double>(*large);
+    if (const auto* real = item.get<double>()) number = static_cast<long double>(*real);
+    if (!number || seen.insert(*number).second) kept.push_back(std::move(item));
+  }
+  items = std::move(kept);
 }
 
 }  // namespace
@@ -117,6 +134,7 @@ Extractor::Stored Extractor::first_values(BytesView value, size_t count_max) con
   }
   const bool omits = items.size() > count_max;
   if (omits) items.resize(count_max);
+  if (kind_ == Kind::json && count_max != limits::kCutIndexValuesMax) drop_equal_numbers(items);
   std::vector<Bytes> packed;
   for (TupleItem& item : items) {
     if (kind_ == Kind::number) {

@@ -85,6 +85,14 @@ TEST(Extractor, AWholeIndexTakesWhatCommonEncodersWrite) {
   }
 }
 
+TEST(Extractor, EqualNumbersAreOneValueOfAWholeIndex) {
+  const Extractor all = *Extractor::parse("json:");
+  const char* text = "[1, 1.0, 2.0, 2, 0, -0.0, 9007199254740993, 9007199254740992.0]";
+  EXPECT_EQ(all.whole("k", text).values, packed({0, 1, int64_t{9007199254740993}, 2.0, 0x1p53}));
+  EXPECT_EQ(all.extract(text), all.whole("k", text).values);
+  EXPECT_EQ(all.cut(text).values.size(), 8U);
+}
+
 TEST(Extractor, OfANameTwiceTheLastCounts) {
   EXPECT_EQ(found("json:/a", R"({"a": [1, 2], "a": 3})"), packed({3}));
   EXPECT_EQ(found("json:/a/b", R"({"a": {"b": 1}, "a": {}})"), packed({}));
