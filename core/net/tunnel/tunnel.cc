@@ -45,6 +45,7 @@ void Tunnel::dial_next(Error last) {
   next_address_.disarm();
   while (!untried_.empty() && !why_) {
     Result<std::unique_ptr<TcpStream>> dialed = TcpStream::dial(untried_.front());
+    dialed_ = untried_.front();
     untried_.pop_front();
     if (dialed) {
       stream_ = *std::move(dialed);

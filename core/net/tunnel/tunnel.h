@@ -38,6 +38,7 @@ class Tunnel {
   void close(Error why);
 
   uint64_t number() const { return number_; }
+  const std::optional<Address>& dialed() const { return dialed_; }  // the latest one
   bool is_open() const { return protocol_.phase() == TunnelProtocol::Phase::open; }
   const NodeId& listener() const { return protocol_.listener(); }
 
@@ -55,6 +56,7 @@ class Tunnel {
   TunnelProtocol protocol_;
   std::string proxy_;  // for errors
   std::deque<Address> untried_;
+  std::optional<Address> dialed_;
   std::unique_ptr<TcpStream> stream_;
   std::optional<rt::FdWatch> watch_;
   uint32_t events_ = 0;

@@ -12,12 +12,13 @@ constexpr DurationNs kStrangerGrace = 500 * kMillisecond;
 
 }  // namespace
 
-TunnelSocket::TunnelSocket(rt::Loop& loop, std::unique_ptr<DatagramSocket> inner, ProxySettings proxy)
+TunnelSocket::TunnelSocket(rt::Loop& loop, std::unique_ptr<DatagramSocket> inner, ProxySettings proxy,
+                           Resolver::LookUp look_up)
     : inner_(std::move(inner)),
       proxy_(std::move(proxy)),
       context_{loop, std::bind_front(&TunnelSocket::read, this),
                std::bind_front(&TunnelSocket::remove, this)},
-      resolver_(loop, Address::resolve_all, std::bind_front(&TunnelSocket::resolved, this)) {}
+      resolver_(loop, std::move(look_up), std::bind_front(&TunnelSocket::resolved, this)) {}
 
 void TunnelSocket::set_callbacks(std::function<void()> readable, std::function<void()> writable) {
   readable_ = readable;
@@ -80,12 +81,20 @@ void TunnelSocket::resolved(const std::string& name, const Resolver::Addresses& 
   for (const auto& [number, lookup] : resolving_) {
     if (lookup.name != name) continue;
     if (addresses || !lookup.earlier.empty()) {
-      tunnels_.at(number).dial(addresses.value_or(lookup.earlier));
+      tunnels_.at(number).dial(failed_ones_last(addresses.value_or(lookup.earlier)));
     } else {
       tunnels_.at(number).close(addresses.error());
     }
   }
   std::erase_if(resolving_, [&](const auto& entry) { return entry.second.name == name; });
+}
+
+// A tunnel stays with the first address that accepts TCP, although the server behind it may be broken.
+std::vector<Address> TunnelSocket::failed_ones_last(std::vector<Address> addresses) const {
+  for (const Address& failed : failed_) {
+    if (std::erase(addresses, failed) > 0) addresses.push_back(failed);
+  }
+  return addresses;
 }
 
 Result<Address> TunnelSocket::listen(std::string_view address, const NodeId& self) {
@@ -127,6 +136,11 @@ void TunnelSocket::close(const Address& tunnel, Error why) {
 
 void TunnelSocket::remove(Tunnel& tunnel, const Error& why) {
   const uint64_t number = tunnel.number();
+  if (tunnel.dialed() && !tunnel.is_open()) {
+    std::erase(failed_, *tunnel.dialed());
+    failed_.push_back(*tunnel.dialed());
+    if (failed_.size() > kFailedAddressesMax) failed_.pop_front();
+  }
   resolving_.erase(number);
   strangers_.erase(number);
   unflushed_.erase(number);

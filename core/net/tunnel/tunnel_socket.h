@@ -16,7 +16,8 @@ namespace aspen::net {
 
 class TunnelSocket final : public DatagramSocket, public Tunnels {
  public:
-  TunnelSocket(rt::Loop& loop, std::unique_ptr<DatagramSocket> inner, ProxySettings proxy);
+  TunnelSocket(rt::Loop& loop, std::unique_ptr<DatagramSocket> inner, ProxySettings proxy,
+               Resolver::LookUp look_up = Address::resolve_all);
 
   // DatagramSocket.
   Address local_address() const override { return inner_->local_address(); }
@@ -47,10 +48,13 @@ class TunnelSocket final : public DatagramSocket, public Tunnels {
  private:
   Tunnel* find(uint64_t number);
   void resolved(const std::string& name, const Resolver::Addresses& addresses);
+  std::vector<Address> failed_ones_last(std::vector<Address> addresses) const;
   bool make_space();
   void accept(const NodeId& self);
   void read(Tunnel& tunnel);
   void remove(Tunnel& tunnel, const Error& why);
+
+  static constexpr size_t kFailedAddressesMax = 64;
 
   struct Lookup {
     std::string name;
@@ -66,6 +70,8 @@ class TunnelSocket final : public DatagramSocket, public Tunnels {
   std::unique_ptr<TcpListener> tcp_listener_;
   uint8_t* reserved_ = nullptr;
   Tunnel* reading_ = nullptr;
+
+  std::deque<Address> failed_;  // where tunnels have not opened, the latest last
 
   // By the tunnels' numbers, which rise.
   uint64_t last_number_ = 0;

@@ -9,7 +9,8 @@ namespace aspen::net {
 namespace {
 
 struct RecordingSocket {
-  explicit RecordingSocket(rt::Loop& loop) : socket(loop, *UdpSocket::open(loop, "127.0.0.1:0"), {}) {
+  explicit RecordingSocket(rt::Loop& loop, Resolver::LookUp look_up = Address::resolve_all)
+      : socket(loop, *UdpSocket::open(loop, "127.0.0.1:0"), {}, std::move(look_up)) {
     const auto keep = [this](const Address& from, BytesView packet) { packets.emplace_back(from, packet); };
     socket.set_callbacks([this, keep] { socket.receive(keep); }, [] {});
     socket.set_listener({[this](const Address&, const NodeId&) { ++opened; },
@@ -89,6 +90,18 @@ TEST_F(TunnelSockets, CloseWhenUnusedAndTellBothEnds) {
   ASSERT_TRUE(run_until(loop, [&] { return !server.ends.empty(); }));
   EXPECT_THAT(client.ends, testing::ElementsAre("no connection uses it"));
   EXPECT_EQ(server.socket.size() + client.socket.size(), 0);
+}
+
+TEST_F(TunnelSockets, TryTheNextAddressAfterOneThatAcceptsAndHangsUp) {
+  std::unique_ptr<TcpListener> broken;
+  broken = *TcpListener::open(loop, "127.0.0.1:0", [&] { broken->accept(); });
+  const std::vector<Address> addresses{broken->address(), bound};
+  RecordingSocket dialer(loop, [addresses](std::string_view) -> Resolver::Addresses { return addresses; });
+  for (size_t tries = 1; tries <= 3; ++tries) {
+    ASSERT_TRUE(dialer.socket.open("ws://gateway.test:80"));
+    ASSERT_TRUE(run_until(loop, [&] { return dialer.opened + dialer.ends.size() >= tries; }));
+  }
+  EXPECT_EQ(dialer.opened, 2);
 }
 
 TEST_F(TunnelSockets, NameAPortThatIsInUse) {
