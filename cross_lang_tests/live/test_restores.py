@@ -214,6 +214,26 @@ def test_a_running_client_goes_on_and_an_old_member_is_refused(clusters, tmp_pat
     until(lambda: "refuses this member" in Path(survivor.log.name).read_text())
 
 
+def test_a_running_client_enforces_lost_and_new_revocations(clusters, tmp_path):
+    old, new = clusters(), clusters()
+    old.add()
+    *lost, later = (old.json("ticket", "create", "--role", "client")["ticket"] for _ in range(4))
+    old.json("backup", tmp_path / "backup")
+    for ticket in lost:
+        old.json("ticket", "revoke", ticket)
+    with aspen.connect(old.ticket) as node:
+
+        def revoked():
+            return node.status().modules["revocation"]["revoked"]
+
+        assert revoked() == len(lost)
+        old.stop()
+        add_at(new, old.all[0].listen, "--join", old.ticket, "--restore-from", tmp_path / "backup", "--keep-tickets")
+        node.kv.get("any", timeout=60)
+        new.json("ticket", "revoke", later)
+        until(lambda: revoked() == len(lost) + 2)  # with the old member
+
+
 def free_address():
     with socket.socket(type=socket.SOCK_DGRAM) as probe:
         probe.bind(("127.0.70.1", 0))

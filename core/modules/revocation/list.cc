@@ -1,6 +1,7 @@
 #include "core/modules/revocation/list.h"
 
 #include "core/base/hash.h"
+#include "core/base/mutant.h"
 
 namespace aspen::revocation {
 namespace {
@@ -13,15 +14,13 @@ Hash list_hash(const NetworkId& network, const SignedList& list) {
 
 std::optional<std::string> List::find(const Ids& ids) const {
   for (const std::string& id : ids) {
-    if (signed_.ids.contains(id)) return id;
+    if (contains(id)) return id;
   }
   return std::nullopt;
 }
 
 bool List::stops_work(const std::string& ticket_id) const {
-  const std::set<std::string>& ids = signed_.ids;
-  return ids.contains(ticket_id) &&
-         (!ids.contains(kept_mark(ticket_id)) || ids.contains(stopped_mark(ticket_id)));
+  return contains(ticket_id) && (!contains(kept_mark(ticket_id)) || contains(stopped_mark(ticket_id)));
 }
 
 void List::commit(std::set<std::string> ids) {
@@ -50,7 +49,16 @@ Result<> List::merge(SignedList heard, const std::vector<crypto::TicketPeer>& me
   if (!std::ranges::includes(heard.ids, signed_.ids))
     return fail(Code::PROTOCOL, "the revocation list omits earlier revocations");
   signed_ = std::move(heard);
+  std::erase_if(unsigned_, [this](const std::string& id) { return signed_.ids.contains(id); });
   return {};
+}
+
+bool List::retire_unless_signed_by(const std::vector<crypto::TicketPeer>& members) {
+  if (signed_.signer.empty() || ASPEN_MUTANT("revocation-list-outlives-signer") ||
+      std::ranges::count(members, signed_.signer.back().subject, &crypto::TicketPeer::node) > 0)
+    return false;
+  unsigned_.merge(std::exchange(signed_, {}).ids);
+  return true;
 }
 
 }  // namespace aspen::revocation

@@ -59,6 +59,20 @@ TEST_F(ListTest, AcceptsOnlyALongerListFromAMemberThatIsNotRevoked) {
   EXPECT_EQ(list.size(), 2u);
 }
 
+TEST_F(ListTest, FollowsARestoredClusterThatHasLostRevocations) {
+  const module::Identity lost = join(invite(), a_), restored = join(invite(), b_);
+  const KeyPair key = KeyPair::generate();
+  const module::Identity self = join(invite(), key);
+  const std::vector<crypto::TicketPeer> before{{a_.id(), ""}}, after{{b_.id(), ""}};
+  List list(self);
+  ASSERT_TRUE(list.merge(sign(lost, {"saved", "lost"}), before, 0));
+  EXPECT_FALSE(list.retire_unless_signed_by(before));
+  EXPECT_TRUE(list.retire_unless_signed_by(after));
+  EXPECT_TRUE(list.merge(sign(restored, {"saved", "new"}), after, 0));
+  for (const char* id : {"saved", "lost", "new"}) EXPECT_TRUE(list.find({id}) && list.stops_work(id)) << id;
+  EXPECT_EQ(list.count_in_force(), 3U);
+}
+
 TEST_F(ListTest, ParsesWhatUsersType) {
   const crypto::Ticket ticket = invite();
   std::string id = ticket_id(ticket);

@@ -53,8 +53,9 @@ class RevocationDriver final : public Revocations {
     co_return Result<>();
   }
   module::Counters status() const override {
-    return {
-        {"revoked", list_.size()}, {"lists_refused", lists_refused_}, {"tickets_taken", own_.replacements()}};
+    return {{"revoked", list_.count_in_force()},
+            {"lists_refused", lists_refused_},
+            {"tickets_taken", own_.replacements()}};
   }
   void on_new_ticket() override {
     refusal_.reset();
@@ -79,7 +80,7 @@ class RevocationDriver final : public Revocations {
     return std::ranges::any_of(author.tickets,
                                [this](const std::string& id) { return list_.stops_work(id); });
   }
-  size_t revocation_count() const override { return list_.size(); }
+  size_t revocation_count() const override { return list_.count_in_force(); }
   std::shared_ptr<LeasedTicket> make_leased(crypto::AllowList allow, DurationNs ttl) override {
     return make_leased_ticket(context_, [this] { return host_->own_ticket(); }, std::move(allow), ttl);
   }
@@ -120,6 +121,7 @@ class RevocationDriver final : public Revocations {
   void enforce();
   void enforce_leases();
   std::optional<std::string> ended_ticket(const crypto::Membership& ticket) const;
+  void forget_members_counts();
   void spread();
   rt::Task<Result<>> compare_lists(rt::Cx& cx, NodeId node, DurationNs time);
   std::optional<std::string> own_revocation();
@@ -194,6 +196,8 @@ rt::Task<Result<>> RevocationDriver::run(rt::Cx& cx) {
       if (const int64_t stage = expiry_stage(not_after, now); std::exchange(logged, stage) < stage) {
         log(now < not_after ? LogLevel::warn : LogLevel::error, "{}", expiry_notice(not_after, now));
       }
+    } else if (list_.size() > 0 && list_.retire_unless_signed_by(context_.peers.members())) {
+      forget_members_counts();
     }
     spread();
     judge_access();
@@ -206,9 +210,14 @@ rt::Task<Result<>> RevocationDriver::run(rt::Cx& cx) {
     }
     if (cx.now() - due < (resting ? kSecond / 2 : kSecond)) continue;
     // This process was paused, and the members may have given up telling it.
-    for (auto& [node, neighbour] : neighbours_) {
-      if (is_member(node)) neighbour = {.count = UINT64_MAX};
-    }
+    forget_members_counts();
+  }
+}
+
+// The next spread() then asks each member.
+void RevocationDriver::forget_members_counts() {
+  for (auto& [node, neighbour] : neighbours_) {
+    if (is_member(node)) neighbour = {.count = UINT64_MAX};
   }
 }
 
