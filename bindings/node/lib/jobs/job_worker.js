@@ -86,7 +86,7 @@ class JobWorker {
     if (lifetime) controller.signal.addEventListener('abort', () => lifetime.end());
     this.#running.set(request.token, controller);
     try {
-      const run = workflow ? () => workflow.drive(handle) : handle;
+      const run = workflow ? () => workflow.drive(handle, attempt.id) : handle;
       const result = await under({ handler: request.handler, lifetime, job: context },
         () => (this.#owner.interceptors ? this.#intercepted(attempt, run) : run()));
       api.jobsWorkerSucceed(this.#handle, request.token, ...encodeValue(result));

@@ -3,7 +3,7 @@
 
 const api = require('../generated/api_gen.js');
 const { isPromise } = require('../base/realm.js');
-const { followAwait, followWait } = require('./workflow_races.js');
+const { followAwait, followCommand } = require('./workflow_interest.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Routine } from './workflow_routine.js' */
@@ -12,9 +12,6 @@ const { then } = Promise.prototype;
 
 /** @type {WeakMap<object, Command>} by their handles */
 const commands = new WeakMap();
-
-/** @type {{ promise?: Promise<unknown> | undefined }} the one whose job runs, as the hook has seen it */
-const resolving = {};
 
 const isInExecutor = () => /^\s+at new Promise /.test(String(new Error().stack).split('\n')[4] ?? '');
 
@@ -36,10 +33,9 @@ class Handle extends Promise {
     const command = commandOf(this);
     command.join();
     const next = super.then(onValue, onError);
-    if (resolving.promise) followAwait(resolving.promise, command);
-    resolving.promise = undefined;
+    if (command.routine.races.isDeep) followAwait(command);
+    followCommand(next, command);
     if (command.signal === undefined) return next;
-    followWait(next, command);
     command.isHandMade ||= command.routine.races.isDeep && isInExecutor();
     return next;
   }
@@ -63,6 +59,7 @@ class Command {
   signal;
   /** Whether it was given a listener inside `new Promise`. */
   isHandMade = false;
+  wasAwaited = false;
   #withdrawn = false;
   #waiters = 0;
   #change;
@@ -105,6 +102,7 @@ class Command {
   /** Something begins to wait for the outcome. */
   join() {
     this.#waiters++;
+    this.wasAwaited = true;
     this.routine.promises.awaited(this.handle);
     if (this.done || !this.#withdrawn) return;
     if (this.routine.state !== 'running') return this.routine.refuse(this);
@@ -129,12 +127,16 @@ class Command {
 }
 
 /** @type {(racers: unknown[]) => Command[]} */
-const bareWaits = (racers) => racers.flatMap((racer) => commands.get(Object(racer)) ?? []).filter(({ signal }) => signal !== undefined);
+const commandsIn = (racers) => racers.flatMap((racer) => commands.get(Object(racer)) ?? []);
 
-/** @type {(routine: Routine, racers: unknown[], raced: Promise<unknown>) => void} */
-function addRace(routine, racers, raced) {
-  const wrapped = /** @type {Promise<unknown>[]} */ (racers.filter((racer) => isPromise(racer) && !commands.has(racer)));
-  routine.races.add(wrapped, bareWaits(racers), raced);
+/** @type {(racers: unknown[]) => Command[]} */
+const bareWaits = (racers) => commandsIn(racers).filter(({ signal }) => signal !== undefined);
+
+/** @type {(routine: Routine, members: unknown[], combined: Promise<unknown>, isRace: boolean) => void} */
+function combine({ races }, members, combined, isRace) {
+  const wrapped = /** @type {Promise<unknown>[]} */ (members.filter((one) => isPromise(one) && !commands.has(one)));
+  if (races.isDeep) races.combine(wrapped, commandsIn(members), combined, isRace);
+  else races.add(wrapped, bareWaits(members), combined);
 }
 
 /** @type {(choices: Record<string, any>, routine: Routine) => Promise<any>} */
@@ -150,10 +152,11 @@ async function select(choices, routine) {
   try {
     const raced = promises.race(entries.map(([name, choice]) => (
       then.call(commands.has(choice) ? choice : Promise.resolve(choice), (value) => ({ name, value })))));
-    addRace(routine, entries.map(([, choice]) => choice), raced);
+    combine(routine, entries.map(([, choice]) => choice), raced, true);
     return await raced;
   } finally {
-    for (const command of joined) command.leave();
+    // A deep race leaves its waits itself.
+    for (const command of joined) if (!routine.races.isDeep || command.signal === undefined) command.leave();
   }
 }
 
@@ -162,9 +165,9 @@ async function select(choices, routine) {
  * @type {(routine: Routine | undefined, racers: unknown[], raced: Promise<unknown>) => Promise<unknown>}
  */
 function withdrawLosers(routine, racers, raced) {
-  if (routine) addRace(routine, racers, raced);
+  if (routine) combine(routine, racers, raced, true);
   const waits = bareWaits(racers);
   return waits.length === 0 ? raced : raced.finally(() => waits.forEach((command) => command.leave()));
 }
 
-module.exports = { Command, Handle, resolving, select, withdrawLosers };
+module.exports = { Command, Handle, combine, select, withdrawLosers };

@@ -6,8 +6,8 @@
 
 const { promiseHooks } = require('node:v8');
 const { handlers } = require('../jobs/job_attempt.js');
-const { resolving, withdrawLosers } = require('./workflow_command.js');
-const { followFunction, followPromise } = require('./workflow_races.js');
+const { combine, withdrawLosers } = require('./workflow_command.js');
+const { followChain, followPromise, onJob } = require('./workflow_interest.js');
 const { Rejections } = require('./workflow_rejections.js');
 const { hasBaseClass } = require('../base/realm.js');
 
@@ -21,7 +21,22 @@ let rejections;
 let adding = false;
 /** @typedef {(this: PromiseConstructor, racers: Iterable<unknown>) => Promise<any>} Racing */
 /** @type {Record<string, Racing>} */
-const plain = { race: Promise.race, any: Promise.any };
+const plain = { race: Promise.race, any: Promise.any, all: Promise.all, allSettled: Promise.allSettled };
+const atLoad = { ...plain };
+
+/**
+ * The stand-ins of two loads of the package may have replaced each other, and must not call each other for ever.
+ * @type {(name: string, self: PromiseConstructor, given: Iterable<unknown>) => Promise<any>}
+ */
+function callPlain(name, self, given) {
+  const replaced = plain[name];
+  plain[name] = atLoad[name];
+  try {
+    return replaced.call(self, given);
+  } finally {
+    plain[name] = replaced;
+  }
+}
 
 function currentRoutine() {
   const handling = handlers.getStore();
@@ -31,38 +46,41 @@ function currentRoutine() {
 /** @type {(racers: any) => racers is Iterable<unknown>} */
 const isIterable = (racers) => typeof racers?.[Symbol.iterator] === 'function';
 
-/**
- * They stand in for the built-in ones during attempts, and differ only for the promises of a workflow.
- * @type {Record<string, Racing>}
- */
-const standIns = {
-  race(given) {
-    const routine = currentRoutine();
-    const racers = routine?.races.isDeep && isIterable(given) ? [...given] : given;
-    const raced = plain.race.call(this, racers);
-    return Array.isArray(racers) ? withdrawLosers(routine, racers, raced) : raced;
-  },
-  any(given) {
-    const routine = currentRoutine();
-    if (!routine?.races.isDeep || !isIterable(given)) return plain.any.call(this, given);
-    const racers = [...given];
-    return withdrawLosers(routine, racers, plain.any.call(this, racers));
-  },
+/** @type {(name: string) => Racing} replaces a built-in one during attempts, and differs only for a workflow's promises */
+const standInFor = (name) => function standIn(given) {
+  const routine = currentRoutine();
+  if (!routine?.races.isDeep || !isIterable(given)) {
+    const result = callPlain(name, this, given);
+    return name === 'race' && Array.isArray(given) ? withdrawLosers(routine, given, result) : result;
+  }
+  /** @type {unknown[]} */
+  const members = [];
+  const combined = callPlain(name, this, noting(given, members));
+  combine(routine, members, combined, name === 'race' || name === 'any');
+  return combined;
 };
+
+const standIns = Object.fromEntries(Object.keys(plain).map((name) => [name, standInFor(name)]));
+
+/** @type {(given: Iterable<unknown>, seen: unknown[]) => Iterable<unknown>} lazy, so that an iterator's error still rejects */
+function* noting(given, seen) {
+  for (const one of given) {
+    seen.push(one);
+    yield one;
+  }
+}
 
 /** @type {(promise: Promise<unknown>, parent?: Promise<unknown>) => void} */
 function onInit(promise, parent) {
   const handling = adding ? undefined : handlers.getStore();
   if (handling?.routine === undefined) return;
   const { promises, races } = handling.routine;
-  if (parent !== undefined) {
-    promises.awaited(parent);
-    followPromise(promise, parent);
-  }
   // A handler would call the constructor of a subclass from within itself.
-  if (handling.inStep || !hasBaseClass(promise)) return;
-  if (parent === undefined && races.isDeep) followFunction(promise, listen);
-  promises.add(promise, parent);
+  const isOwn = !handling.inStep && hasBaseClass(promise);
+  if (parent !== undefined) promises.awaited(parent);
+  if (isOwn && races.isDeep) followPromise(promise, parent, listen);
+  else if (parent !== undefined) followChain(promise, parent);
+  if (isOwn) promises.add(promise, parent);
 }
 
 /** @type {(promise: Promise<unknown>, onValue: () => void, onError?: (error: unknown) => void) => void} unseen by the hook */
@@ -90,7 +108,7 @@ class PromiseWatch {
     this.#open = true;
     if (watches++ > 0) return;
     try {
-      removeHook = promiseHooks.createHook({ init: onInit, before: (promise) => (resolving.promise = promise) });
+      removeHook = promiseHooks.createHook({ init: onInit, before: onJob });
     } catch {
       rejections ??= new Rejections(() => watches > 0);
     }

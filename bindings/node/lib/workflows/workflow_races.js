@@ -1,98 +1,26 @@
 // Keeps a wait that has lost a race from taking a signal that nothing will see.
 //
-// A wait behind `then`, `catch` or `finally` is known, and can be withdrawn. So is one that a racing async function
-// awaits itself. Of one in a nested function or a hand-made promise, only the signs of a loss can be seen, and the run
-// pauses at them.
+// A wait behind `then`, `catch`, `finally`, `Promise.all` and the like is known, and can be withdrawn. So is one that a
+// racing async function awaits itself. Of one in a nested function or a hand-made promise, only the signs of a loss can
+// be seen, and the run pauses at them.
 'use strict';
 
+const { Interest, expose, followPromise, interests, mayWait } = require('./workflow_interest.js');
+
 /** @import { Command } from './workflow_command.js' */
-/** @typedef {(promise: Promise<unknown>, listener: () => void) => void} Listen without counting as a waiter */
-
-/** @type {WeakMap<object, Interest>} by promise */
-const interests = new WeakMap();
-/** @type {WeakMap<object, Interest>} of an async function, by the promises that it may have made for an `await` */
-const awaiters = new WeakMap();
-
-/** Counts what waits for a promise. When nothing does any more, the promise no longer waits for its own source. */
-class Interest {
-  /** Whether a lost race was the last to wait for it. */
-  isLeft = false;
-  /** Of an async function: whether it runs. */
-  isPending = false;
-  #waiters = 0;
-  #hasLost = false;
-  #source;
-
-  /**
-   * @param {Interest | Command | undefined} source none for the promise of an async function
-   * @param {Command | undefined} wait
-   */
-  constructor(source, wait) {
-    this.#source = source;
-    this.wait = wait;
-  }
-
-  join() {
-    this.#waiters++;
-    if (this.isLeft) this.#source?.join();
-    this.isLeft = false;
-  }
-
-  leave() {
-    this.#hasLost = true;
-    this.forget();
-  }
-
-  /** Takes back a join() that was for no waiter. */
-  forget() {
-    if (--this.#waiters > 0 || this.isLeft || !this.#hasLost) return;
-    this.isLeft = true;
-    this.#source?.leave();
-  }
-
-  /** @param {Command | undefined} wait for which the async function now waits */
-  follow(wait) {
-    this.#source = wait;
-    if (this.isLeft) wait?.leave();
-  }
-}
-
-/** @type {(promise: Promise<unknown>, onSettled: Listen) => void} for one without a parent, such as an async function's */
-function followFunction(promise, onSettled) {
-  const interest = new Interest(undefined, undefined);
-  interest.isPending = true;
-  interests.set(promise, interest);
-  onSettled(promise, () => (interest.isPending = false));
-}
-
-/** @type {(promise: Promise<unknown>, command: Command) => void} when `promise` is resolved with the command's */
-function followAwait(promise, command) {
-  const owner = awaiters.get(promise) ?? interests.get(promise);
-  if (!owner?.isPending) return;
-  if (awaiters.has(promise)) owner.forget();
-  owner.follow(command.signal === undefined ? undefined : command);
-}
-
-/** @type {(promise: Promise<unknown>, wait: Command) => void} for the result of a wait's own `then` */
-function followWait(promise, wait) {
-  interests.set(promise, new Interest(wait, wait));
-}
-
-/** @type {(promise: Promise<unknown>, parent: Promise<unknown>) => void} for a promise that waits for `parent` */
-function followPromise(promise, parent) {
-  const source = interests.get(parent);
-  source?.join();
-  if (source?.wait) interests.set(promise, new Interest(source, source.wait));
-  else if (source?.isPending) awaiters.set(promise, source);
-}
+/** @import { Listen } from './workflow_interest.js' */
 
 /** The races of one function or compensation. */
 class Races {
   /** @type {Interest[]} lost, and not left yet */
   #losers = [];
-  /** @type {Set<Interest>} the unsettled promises of async functions that have lost */
-  #orphans = new Set();
-  /** @type {Map<string, Interest>} by the name of a signal that has ended one */
+  /** @type {Map<Interest, Interest>} the unsettled promises in races and other combinations, with the first of those */
+  #members = new Map();
+  /** @type {WeakMap<Command, Interest>} the `all` or `allSettled` of a wait */
+  #gathered = new WeakMap();
+  /** @type {Set<Interest>} the losers that may be behind this turn's signal */
+  #suspects = new Set();
+  /** @type {Map<string, Interest>} by the name of a signal that one has taken */
   #takers = new Map();
   /** @type {Map<Command, string>} the waits of this turn, with their places */
   #fresh = new Map();
@@ -110,14 +38,11 @@ class Races {
   }
 
   /**
-   * Requires: `raced` waits for the racers.
+   * Adds a race unless `isDeep`. Requires: `raced` waits for the racers.
    * @type {(racers: Promise<unknown>[], bare: Command[], raced: Promise<unknown>) => void} `bare` has the flow's own
    */
   add(racers, bare, raced) {
-    const own = racers.flatMap((racer) => {
-      const known = interests.get(racer);
-      return known?.wait || !this.isDeep ? known ?? [] : this.#followOrphan(racer);
-    });
+    const own = racers.flatMap((racer) => interests.get(racer) ?? []);
     const waits = [...bare, ...own.flatMap(({ wait }) => wait ?? [])];
     // Sooner would break a callback that sets a flag, and a loser that is kept for later.
     this.#losers = this.#losers.filter((loser) => {
@@ -125,22 +50,56 @@ class Races {
       if (isOver) loser.leave();
       return !isOver;
     });
-    if (own.length === 0) return;
-    this.#onSettled(raced, () => (this.isDeep ? own.forEach((one) => one.leave()) : this.#losers.push(...own)));
+    if (own.length > 0) this.#onSettled(raced, () => this.#losers.push(...own));
   }
 
-  /** @param {Promise<unknown>} racer */
-  #followOrphan(racer) {
-    const interest = interests.get(racer) ?? new Interest(undefined, undefined);
-    if (!interests.has(racer)) interest.join();
-    interests.set(racer, interest);
-    if (this.#orphans.has(interest)) return interest;
-    this.#orphans.add(interest);
-    this.#onSettled(racer, () => {
-      this.#orphans.delete(interest);
-      if (interest.isLeft && this.#signal !== undefined) this.#takers.set(this.#signal, interest);
+  /**
+   * Adds a race, an `all` or an `allSettled` if `isDeep`. Requires: `combined` waits for the promises and the commands.
+   * @type {(promises: Promise<unknown>[], commands: Command[], combined: Promise<unknown>, isRace: boolean) => void}
+   */
+  combine(promises, commands, combined, isRace) {
+    const members = promises.map((promise) => interests.get(promise) ?? this.#followUnseen(promise));
+    const sources = [...commands, ...members];
+    const whole = new Interest(sources);
+    interests.set(combined, whole);
+    members.forEach((member, index) => this.#watch(promises[index], member, whole));
+    if (!isRace) for (const wait of [...commands, ...members.flatMap((one) => one.wait ?? [])]) this.#gathered.set(wait, whole);
+    this.#onSettled(combined, () => {
+      if (isRace && !whole.isLeft) whole.leaveSources();
+      whole.settle();
     });
+    if (sources.some((source) => !source.done && mayWait(source))) this.expose(combined);
+  }
+
+  /** @type {<T>(promise: Promise<T>) => Promise<T>} lets the loss of a function that awaits it reach its waits */
+  expose(promise) {
+    return this.isDeep ? expose(promise, this.#onSettled) : promise;
+  }
+
+  /** @param {Promise<unknown>} promise a member that the hook has not seen */
+  #followUnseen(promise) {
+    const interest = followPromise(promise, undefined, this.#onSettled);
+    interest.join();
     return interest;
+  }
+
+  /** @type {(promise: Promise<unknown>, member: Interest, whole: Interest) => void} */
+  #watch(promise, member, whole) {
+    if (this.#members.has(member)) return;
+    this.#members.set(member, whole);
+    this.#onSettled(promise, () => {
+      this.#members.delete(member);
+      if (this.#suspects.has(member) && this.#signal !== undefined) this.#takers.set(this.#signal, member);
+    });
+  }
+
+  get #left() {
+    return [...this.#members.keys()].filter(({ isLeft }) => isLeft);
+  }
+
+  /** The waits whose callbacks have lost a race, and have not run. */
+  get silenced() {
+    return this.#left.flatMap(({ wait }) => (wait && !wait.done ? wait : []));
   }
 
   /** @type {(wait: Command, place: string) => void} */
@@ -148,9 +107,16 @@ class Races {
     if (this.isDeep) this.#fresh.set(wait, place);
   }
 
-  /** @param {string | undefined} signal the name of the one that it delivers */
-  onTurn(signal) {
-    this.#signal = signal;
+  /** @param {Command | undefined} command the one whose value it delivers */
+  onTurn(command) {
+    this.#signal = command?.signal;
+    if (command?.signal === undefined) return;
+    this.#suspects = new Set(this.#left.filter(({ isOpaque }) => isOpaque));
+    // One signal does not end a loser that waits for several. Its `all` was made between its own start and the race.
+    const order = this.#gathered.get(command)?.order ?? 0;
+    for (const loser of this.#suspects) {
+      if (loser.order < order && order < (this.#members.get(loser)?.order ?? 0)) this.#takers.set(command.signal, loser);
+    }
   }
 
   /**
@@ -162,7 +128,7 @@ class Races {
     if (this.#fresh.size === 0) return undefined;
     const fresh = this.#fresh;
     this.#fresh = new Map();
-    const hasOrphan = [...this.#orphans].some((orphan) => orphan.isLeft);
+    const hasOrphan = this.#left.some((loser) => loser.isFunction || loser.isOpaque);
     const older = [...open].filter((one) => !fresh.has(one) && (hasOrphan || one.isHandMade));
     for (const [{ signal = '' }, place] of fresh) {
       if (!this.#takers.get(signal)?.isLeft && !older.some((one) => one.signal === signal)) continue;
@@ -173,4 +139,4 @@ class Races {
   }
 }
 
-module.exports = { Races, followAwait, followFunction, followPromise, followWait };
+module.exports = { Races };

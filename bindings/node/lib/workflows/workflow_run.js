@@ -9,10 +9,12 @@
 const { nextTick } = require('node:process');
 const { setImmediate } = require('node:timers');
 const api = require('../generated/api_gen.js');
+const { jobsHistory } = require('../generated/named_gen.js');
 const { callerOf } = require('../base/caller.js');
 const { errorClass, errors } = require('../error.js');
 const { handlers } = require('../jobs/job_attempt.js');
 const { invoke } = require('../base/operation.js');
+const { warnOnce } = require('../base/warnings.js');
 const { Command, select } = require('./workflow_command.js');
 const { PromiseWatch } = require('./workflow_promises.js');
 const { Routine, Suspended } = require('./workflow_routine.js');
@@ -48,6 +50,7 @@ const { requireRun } = require('../base/generators.js');
 /** @type {[data: Uint8Array, json: boolean]} */
 const NO_VALUE = [new Uint8Array(), false];
 const CAUSES_MAX = 64;
+const HISTORY_TIMEOUT_MS = 5000;
 const PAYLOAD_CAUSE = 2n ** 32n - 1n;
 
 /** @type {(action: api.JobsAction, issued: Issued) => unknown} */
@@ -77,6 +80,8 @@ class WorkflowRun {
   #compensations = new Map();
   /** @type {Map<unknown, bigint>} the command of each error that was delivered */
   #causes = new Map();
+  /** @type {Issued[]} the calls of `version` that gave false */
+  #oldVersions = [];
   #inTurn = false;
   /** Whether a command was open when the routine last blocked. */
   #waiting = false;
@@ -105,8 +110,9 @@ class WorkflowRun {
   /**
    * Settles with the attempt's answer, which is Suspended if the workflow has not ended.
    * @param {() => unknown} workflow
+   * @param {string} job its id
    */
-  async drive(workflow) {
+  async drive(workflow, job) {
     const main = this.#routine;
     this.#promises.open();
     try {
@@ -115,6 +121,7 @@ class WorkflowRun {
     } finally {
       await this.#leave(main);
     }
+    if (main.outcome) await this.#warnOfUnused(main, job);
     const last = this.#routine.outcome;
     const outcome = last && (last.failed ? last : main.outcome);
     if (outcome === undefined) throw new Suspended();
@@ -162,7 +169,8 @@ class WorkflowRun {
 
   /** @param {Record<string, unknown>} choices */
   select(choices) {
-    return select(choices, this.#caller());
+    const routine = this.#caller();
+    return routine.races.expose(select(choices, routine));
   }
 
   /** @type {(former: string, name: string) => void} */
@@ -173,6 +181,34 @@ class WorkflowRun {
   /** @param {unknown} error with which the payload could not be decoded */
   blamePayload(error) {
     this.#causes.set(error, PAYLOAD_CAUSE);
+  }
+
+  /**
+   * Until its end, the function may still await these. A right one may also ignore them, so the run does not pause.
+   * @type {(main: Routine, job: string) => Promise<void>}
+   */
+  async #warnOfUnused(main, job) {
+    for (const { request, place, command } of this.#oldVersions) {
+      if (command.wasAwaited) continue;
+      this.#warn(`the version ${request.name} at ${place} is false for this run, but was never awaited, and a promise counts `
+        + 'as true; write `await flow.version(...)`');
+    }
+    const silenced = new Set(main.races.silenced);
+    if (silenced.size === 0) return;
+    const events = await jobsHistory(this.#handling.owner.handle, job, { timeoutMs: HISTORY_TIMEOUT_MS }).catch(() => []);
+    const unreceived = new Set(events.filter(({ kind, attempt }) => kind === 'signal' && !attempt).map(({ name }) => name));
+    for (const { place, command } of this.#issued.values()) {
+      if (!silenced.has(command) || !unreceived.delete(command.signal ?? '')) continue;
+      this.#warn(`the signal ${command.signal} came, but the callback of its wait at ${place} did not run, because it had lost `
+        + 'a race; to keep the callback, race the wait itself and not the result of its `then`');
+    }
+  }
+
+  /** @param {string} message */
+  #warn(message) {
+    const { handle, token, kind } = this.#handling;
+    api.jobsWorkerLog(handle, token, message);
+    warnOnce('ASPEN_WORKFLOW', `workflow ${kind}`, message, message);
   }
 
   #newRoutine() {
@@ -336,7 +372,8 @@ class WorkflowRun {
     }
     this.#issued.delete(action.command);
     if (command.routine !== this.#routine) return;
-    command.routine.races.onTurn(outcome.failed ? undefined : command.signal);
+    if (request.kind === api.JOBS_COMMAND_VERSION && outcome.value === false) this.#oldVersions.push(issued);
+    command.routine.races.onTurn(outcome.failed ? undefined : command);
     await this.#turn(() => (outcome.failed ? command.fail(outcome.value) : command.succeed(outcome.value)));
   }
 

@@ -1,0 +1,158 @@
+import assert from 'node:assert/strict';
+import test from 'node:test';
+
+import { until, warnings } from './help.mjs';
+import { inBothModes, start, waitsFor } from './workflows.mjs';
+
+const both = (flow) => [flow.wait('a'), flow.wait('b')];
+const awaiting = async (make) => await make();
+const poll = (flow, name) => flow.wait(name, { timeoutMs: 0 }).catch(() => 'taken');
+
+// Sends the signals, with the values 1, 2 and so on, while the run waits for "go".
+async function signalled(t, names, handler, defaults = '0.4') {
+  const { job } = await start(t, (_, flow) => handler(flow), { defaults });
+  await until(async () => (await job.info()).error || (await job.waits()).some(({ name }) => name === 'go'), 'go');
+  for (const [index, name] of [...names, 'go'].entries()) await job.signal(name, index + 1);
+  return job;
+}
+
+async function outcomeOf(job) {
+  await until(async () => {
+    const { state, error } = await job.info();
+    return error || state === 'succeeded';
+  }, 'the end or a pause');
+  return (await job.info()).error || job.result();
+}
+
+const LOSERS = {
+  'all': (flow) => Promise.all(both(flow)),
+  'allSettled': (flow) => Promise.allSettled(new Set(both(flow))),
+  'any': (flow) => Promise.any(both(flow)),
+  'race': (flow) => Promise.race(both(flow)),
+  'select': (flow) => flow.select({ ...both(flow) }),
+  'all of races': (flow) => Promise.all(both(flow).map((wait) => Promise.race([wait.then(String)]))),
+  'all of functions': (flow) => Promise.all(both(flow).map(async (wait) => await wait)),
+  'all behind then': (flow) => Promise.all(both(flow)).then(String).finally(() => {}),
+  'all in a callback': (flow) => Promise.resolve().then(() => Promise.all(both(flow))),
+  'all that a function returns': async (flow) => Promise.all(both(flow)),
+  'all after a plain value': async (flow) => [await 0, await Promise.all(both(flow))],
+  'all in a function behind then': (flow) => awaiting(() => Promise.all(both(flow)).then(String)).then(String),
+  'select in a function': (flow) => awaiting(() => flow.select({ ...both(flow) })),
+};
+
+for (const [name, make] of Object.entries(LOSERS)) {
+  inBothModes(`a lost ${name} gets its signals when it is awaited again`, async (t) => {
+    const job = await signalled(t, ['a', 'b', 'a'], async (flow) => {
+      const kept = make(flow);
+      await Promise.race([kept, flow.sleep(1)]);
+      await flow.wait('go');
+      await kept;
+      return poll(flow, 'a');
+    });
+    assert.equal(await outcomeOf(job), 3);
+  });
+
+  test(`a lost ${name} takes no signal`, async (t) => {
+    const job = await signalled(t, ['a', 'b'], async (flow) => {
+      await Promise.race([make(flow), flow.sleep(1)]);
+      await flow.select({ lost: make(flow), late: flow.sleep(1) });
+      await flow.wait('go');
+      return [await poll(flow, 'a'), await poll(flow, 'b')];
+    });
+    assert.deepEqual(await outcomeOf(job), [1, 2]);
+  });
+}
+
+test('a wait in a lost race stays open for another listener', async (t) => {
+  const job = await signalled(t, ['a', 'a'], async (flow) => {
+    let seen;
+    const wait = flow.wait('a');
+    wait.then((value) => (seen = value));
+    const inner = flow.sleep(50);
+    await Promise.race([Promise.all([wait]), Promise.race([wait, inner]), flow.sleep(1)]);
+    await inner;
+    await flow.wait('go');
+    return [seen, await poll(flow, 'a')];
+  });
+  assert.deepEqual(await outcomeOf(job), [1, 2]);
+});
+
+test('a settled all keeps its place in a race', async (t) => {
+  const job = await signalled(t, ['a', 'b'], async (flow) => {
+    const all = Promise.all(both(flow));
+    await flow.wait('go');
+    return Promise.race([all, 'pending']);
+  });
+  assert.deepEqual(await outcomeOf(job), [1, 2]);
+});
+
+test('the steps of a lost all go on beside a loop of waits', async (t) => {
+  const job = await signalled(t, ['a', 'b', 'a', 'b'], async (flow) => {
+    let isDone = false;
+    const work = Promise.all([flow.sleep(20).then(() => (isDone = true)), awaiting(() => flow.sleep(3_600_000))]);
+    const pairs = (async () => [await Promise.all(both(flow)), await Promise.all(both(flow))])();
+    await Promise.race([work, flow.sleep(1)]);
+    await flow.sleep(50);
+    await flow.wait('go');
+    return [isDone, ...await pairs];
+  });
+  assert.deepEqual(await outcomeOf(job), [true, [1, 2], [3, 4]]);
+});
+
+const pollAfter = (make) => async (flow) => {
+  await Promise.race([make(flow), flow.sleep(1)]);
+  await flow.wait('go');
+  return poll(flow, 'a');
+};
+
+test('a lost all keeps its waits with the defaults of 0.3', async (t) => {
+  assert.equal(await outcomeOf(await signalled(t, ['a'], pollAfter(LOSERS.all), '0.3')), 'taken');
+});
+
+for (const [name, make] of Object.entries({
+  'all in a nested function': (flow) => awaiting(() => awaiting(() => LOSERS.all(flow))),
+  'all in a hand-made promise': (flow) => new Promise((resolve) => LOSERS.all(flow).then(resolve)),
+  'all of nested functions': (flow) => Promise.all(both(flow).map((wait) => awaiting(() => awaiting(() => wait)))),
+})) {
+  test(`a signal that a lost ${name} has taken pauses the next wait`, async (t) => {
+    assert.match(await outcomeOf(await signalled(t, ['a'], pollAfter(make))), /has lost a race/);
+  });
+}
+
+for (const [raced, signals, stopped, warns] of [['wait', ['stop'], true, 0], ['callback', [], false, 0], ['callback', ['stop'], false, 1]]) {
+  test(`a flag whose ${raced} has lost a race gives ${warns} warnings after ${signals.length} signals`, async (t) => {
+    const warned = warnings(t);
+    const job = await signalled(t, signals, async (flow) => {
+      let stop = false;
+      const wait = flow.wait('stop');
+      const callback = wait.then(() => (stop = true));
+      await Promise.race([{ wait, callback }[raced], flow.sleep(1)]);
+      await flow.wait('go');
+      return stop;
+    });
+    assert.equal(await outcomeOf(job), stopped);
+    assert.equal(warned().filter((line) => /the signal stop came/.test(line)).length, warns);
+    assert.equal((await job.logs()).length, warns);
+  });
+}
+
+for (const awaits of [true, false]) {
+  test(`an old run that ${awaits ? 'awaits its version late gets no' : 'never awaits its version gets a'} warning`, async (t) => {
+    const warned = warnings(t);
+    const { node, worker, job } = await start(t, async (_, flow) => {
+      await flow.step('first', () => 1);
+      await flow.wait('go');
+    }, { defaults: '0.4' });
+    await waitsFor(job, 'go');
+    await worker.drain();
+    await node.jobs.workflow('flow', async (_, flow) => {
+      const version = flow.version('new');
+      await flow.step('first', () => 1);
+      await flow.wait('go');
+      return Boolean(awaits ? await version : version);
+    });
+    await job.signal('go');
+    assert.equal(await outcomeOf(job), !awaits);
+    assert.equal(warned().some((line) => /the version new .* never awaited/.test(line)), !awaits);
+  });
+}
