@@ -78,8 +78,11 @@ class Uploader {
     opened_ = true;
     Json summary = upload(repository);
     report_.succeeded();
+    const string id = summary["id"];
+    Pruned pruned;
     try {
-      summary["pruned"] = prune(repository, {plan_.policy, summary["id"]}).backups;
+      pruned = prune(repository, {plan_.policy, id});
+      summary["pruned"] = pruned.backups;
     } catch (const aspen::Error& error) {
       // Without a policy it only tidies up, which credentials that cannot delete leave to another machine.
       if (!plan_.policy.keeps_all() || error.code != Code::kPermissionDenied) {
@@ -88,6 +91,8 @@ class Uploader {
         fail(error.code, string("the backup is complete, but pruning is not: ") + error.what());
       }
     }
+    if (pruned.damaged.contains(id) && repository.has(kRecipes + id))
+      fail(Code::kCorrupt, "backup " + id + " reuses a damaged pack; make a backup with --full");
     report_.update(repository);
     print(summary);
   } catch (const aspen::Error& error) {

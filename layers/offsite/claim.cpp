@@ -22,13 +22,8 @@ void drop_smallest(std::vector<Listed>& packs) {
 // A pack that is mostly unused is left out. Its live records are then sent again, and pruning can delete it.
 std::vector<Listed> reusable_packs(const Repository& repository, const string& newest) {
   std::map<string, uint64_t> used;
-  if (const auto recipe = newest.empty() ? std::nullopt : repository.recipe(newest)) {
-    for (const std::vector<File>* files : {&recipe->files, &recipe->outside_lists}) {
-      for (const File& file : *files) {
-        for (const Extent& extent : file.extents) used[recipe->packs[extent.pack]] += extent.length;
-      }
-    }
-  }
+  if (const auto recipe = newest.empty() ? std::nullopt : repository.recipe(newest))
+    recipe->for_each_extent([&](const Extent& extent) { used[recipe->packs[extent.pack]] += extent.length; });
   std::vector<Listed> packs;
   const Listing data = repository.list(kData);
   for (const auto& [name, object] : data) {
@@ -66,11 +61,11 @@ void Claim::renew() {
 }
 
 void Claim::commit(const Recipe& recipe) {
-  const string missing = missing_pack(recipe, repository_.list(kData));
+  const string lost = repository_.lost_pack(recipe, repository_.list(kData));
   if (repository_.has(kClaims + id_)) {
-    if (!missing.empty())
+    if (!lost.empty())
       fail(Code::kUnavailable,
-           repository_.place() + '/' + missing + " was deleted during the backup; make it again");
+           repository_.place() + '/' + lost + " was deleted or truncated during the backup; make it again");
     repository_.write(kRecipes + id_, recipe.encode());
     if (repository_.has(kClaims + id_)) return;
     repository_.remove(kRecipes + id_);

@@ -48,7 +48,7 @@ Json describe_backup(const Repository& repository, const string& id, const Listi
               {"revision", recipe->revision},
               {"bytes", recipe->bytes()},
               {"outside_blobs", recipe->outside_blobs}});
-  if (!missing_pack(*recipe, data).empty()) return row;
+  if (!repository.lost_pack(*recipe, data).empty()) return row;
   row["state"] = recipe->consistent && recipe->omitted_count == 0 ? "complete" : "partial";
   if (!recipe->confirmed) row["state"] = "unconfirmed";
   return row;

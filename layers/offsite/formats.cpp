@@ -59,6 +59,12 @@ uint64_t Recipe::bytes() const {
   return sum;
 }
 
+void Recipe::for_each_extent(const std::function<void(const Extent&)>& visit) const {
+  for (const std::vector<File>* list : {&files, &outside_lists}) {
+    for (const File& file : *list) std::ranges::for_each(file.extents, visit);
+  }
+}
+
 std::optional<Lineage> Lineage::decode(string_view start) try {
   const size_t end = start.find(",\n");
   if (end == string::npos) return std::nullopt;

@@ -45,6 +45,7 @@ struct Recipe : Lineage {
   static std::optional<Recipe> decode(string_view bytes);
   string encode() const;
   uint64_t bytes() const;
+  void for_each_extent(const std::function<void(const Extent&)>& visit) const;
 
   uint64_t omitted_count = 0;
   bool consistent = true;

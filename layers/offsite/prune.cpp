@@ -13,7 +13,7 @@ constexpr int kPruneAttemptsMax = 3;
 
 Candidate describe_candidate(const Repository& repository, const string& id, const Recipe& recipe,
                              const Listing& data) {
-  Candidate backup{.id = id, .usable = recipe.confirmed && missing_pack(recipe, data).empty()};
+  Candidate backup{.id = id, .usable = recipe.confirmed && repository.lost_pack(recipe, data).empty()};
   backup.stores = recipe.stores;
   if (recipe.consistent && recipe.omitted_count == 0) return backup;
   try {
@@ -25,6 +25,25 @@ Candidate describe_candidate(const Repository& repository, const string& id, con
     if (error.code != Code::kCorrupt) throw;
     return {id};
   }
+}
+
+using Blocks = std::map<string, std::vector<bool>>;  // by pack: the sealed blocks that a backup uses
+
+Blocks blocks_of(const Recipe& recipe) {
+  Blocks blocks;
+  recipe.for_each_extent([&](const Extent& extent) {
+    std::vector<bool>& used = blocks[recipe.packs[extent.pack]];
+    const size_t end = (extent.offset + extent.length - 1) / Seal::kBlockBytes + 1;
+    used.resize(std::max(used.size(), end));
+    for (size_t i = extent.offset / Seal::kBlockBytes; i < end; ++i) used[i] = true;
+  });
+  return blocks;
+}
+
+bool uses_all(const Blocks& blocks, const string& pack, const std::vector<bool>& wanted) {
+  const auto used = blocks.find(pack);
+  return used != blocks.end() && wanted.size() <= used->second.size() &&
+         std::equal(wanted.begin(), wanted.end(), used->second.begin(), std::less_equal<bool>());
 }
 
 // One attempt. Its methods are called in their order here.
@@ -44,7 +63,7 @@ class Pruning {
         candidates_[id] =
             policy.keeps_all() ? Candidate{id} : describe_candidate(repository_, id, *recipe, data_);
         lineages_[id] = *recipe;
-        packs_[id] = std::move(recipe->packs);
+        blocks_[id] = blocks_of(*recipe);
       } else if (repository_.has(kRecipes + id)) {
         candidates_[id] = {id};
       }
@@ -54,7 +73,7 @@ class Pruning {
   void delete_backups(const PrunePlan& plan) {
     for (const auto& [history, backups] : histories_of(plan)) {
       const std::set<string> kept =
-          plan.deletes_history ? std::set<string>() : choose_kept(backups, plan.policy);
+          plan.deletes_history ? std::set<string>() : choose_verified(backups, plan);
       for (const Candidate& backup : backups) {
         if (kept.contains(backup.id)) continue;
         repository_.remove(kRecipes + backup.id);
@@ -63,8 +82,8 @@ class Pruning {
       }
     }
     for (const auto& [id, backup] : candidates_) {
-      if (packs_.contains(id)) {
-        needed_.insert(packs_[id].begin(), packs_[id].end());
+      if (blocks_.contains(id)) {
+        for (const auto& [pack, used] : blocks_[id]) needed_.insert(pack);
       } else {
         note_unreadable(kRecipes + id);
       }
@@ -140,6 +159,54 @@ class Pruning {
     return histories;
   }
 
+  // Damage only adds to the kept backups, because it may be in a part of a pack that they do not use.
+  std::set<string> choose_verified(std::vector<Candidate> backups, const PrunePlan& plan) {
+    std::set<string> kept = choose_kept(backups, plan.policy);
+    for (;;) {
+      for (Candidate& backup : backups) backup.usable = backup.usable && !pruned_.damaged.contains(backup.id);
+      kept.merge(choose_kept(backups, plan.policy));
+      aspen::Strings unread;
+      for (const string& pack : packs_at_risk(backups, kept)) {
+        if (id_in(pack) != plan.own_backup && read_packs_.insert(pack).second) unread.push_back(pack);
+      }
+      if (unread.empty()) return kept;
+      std::mutex noting;
+      in_parallel(unread.size(), [&](size_t i) {
+        if (repository_.read(kData + unread[i] + kPackSuffix)) return;
+        const std::lock_guard lock(noting);
+        note_damaged(unread[i]);
+      });
+    }
+  }
+
+  // The packs whose damage would spare a deleted backup and ruin its successors. Those are the next kept
+  // backups, up to the first that omits no more than it does. So a schedule reads about one increment.
+  std::set<string> packs_at_risk(const std::vector<Candidate>& backups, const std::set<string>& kept) const {
+    std::set<string> packs;
+    for (auto old = backups.begin(); old != backups.end(); ++old) {
+      if (kept.contains(old->id) || !blocks_.contains(old->id)) continue;
+      for (auto next = old; next != backups.end(); ++next) {
+        if (!next->usable || !kept.contains(next->id)) continue;
+        for (const auto& [pack, used] : blocks_.at(next->id)) {
+          if (!uses_all(blocks_.at(old->id), pack, used)) packs.insert(pack);
+        }
+        if (std::ranges::includes(old->gaps, next->gaps)) break;
+      }
+    }
+    return packs;
+  }
+
+  void note_damaged(const string& pack) {
+    for (const auto& [id, blocks] : blocks_) {
+      if (blocks.contains(pack)) pruned_.damaged.insert(id);
+    }
+    // Another pruning may have deleted it.
+    if (const string name = kData + pack + kPackSuffix; repository_.has(name))
+      warn(repository_.place() + '/' + name +
+           " is damaged, so earlier backups stay; run `aspen verify`, and make a backup with --full if that "
+           "fails");
+  }
+
   // A damaged object could name any pack.
   void note_unreadable(const string& name) {
     if (repository_.has(name)) unreadable_ = name;
@@ -160,8 +227,9 @@ class Pruning {
   const string newest_;
   int64_t now_ms_ = 0;  // the latest time that the storage's clock is known to have shown
   std::map<string, Candidate> candidates_;
-  Lineages lineages_;                       // of those with a readable recipe
-  std::map<string, aspen::Strings> packs_;  // likewise
+  Lineages lineages_;                // of those with a readable recipe
+  std::map<string, Blocks> blocks_;  // likewise
+  std::set<string> read_packs_;
   std::set<string> needed_;
   std::set<string> running_;
   string unreadable_;

@@ -18,6 +18,7 @@ struct PrunePlan {
 struct Pruned {
   uint64_t backups = 0;
   uint64_t bytes = 0;
+  std::set<string> damaged;  // the backups that use a pack in which this pruning has read damage
 };
 
 Pruned prune(Repository& repository, const PrunePlan& plan);

@@ -60,7 +60,9 @@ bool Report::update(const Repository& repository) {
     if (recipe->confirmed) succeeded_ms = recipe->finished_ms;
   }
   if (name_ == first_name_) static_cast<void>(node_.health_retire(name_, {.timeout = kReportTime}).result());
-  name_ = first_name_ + '-' + repository.id();
+  const string name = first_name_ + '-' + repository.id();
+  if (name_ != first_name_ && name_ != name) report_loss(repository.place());
+  name_ = name;
   report_.succeeded_ms = succeeded_ms;
   report_.period = period_ > aspen::Duration() ? period_ : usual_interval(starts_ms_);
   report_.remedy = kRunRemedy;
@@ -75,6 +77,17 @@ bool Report::update(const Repository& repository) {
 void Report::failed(const string& reason) {
   report_.problem = shortened("failed: " + reason);
   send();
+}
+
+void Report::report_loss(const string& place) {
+  aspen::HealthReportOptions lost = report_;
+  lost.problem =
+      "has lost its earlier backups: the repository vanished, and backups now go to another one there";
+  lost.remedy = "check that the storage is mounted, and bring the earlier repository back";
+  lost.period = {};
+  warn(place + ' ' + lost.problem + "; " + lost.remedy);
+  // If this fails, the report keeps its period and becomes overdue.
+  static_cast<void>(node_.health_report(name_, lost).result());
 }
 
 bool Report::send() {

@@ -22,6 +22,8 @@ class Report {
   void succeeded() { report_.problem.clear(); }
 
  private:
+  // The lost repository's report keeps this problem, because later successes have the new repository's name.
+  void report_loss(const string& place);
   bool send();
 
   const aspen::Node node_;

@@ -118,9 +118,14 @@ void Repository::discard(const string& name) {
   late.request_stop();
 }
 
-string missing_pack(const Recipe& recipe, const Listing& data) {
-  for (const string& pack : recipe.packs) {
-    if (!data.contains(pack + kPackSuffix)) return kData + pack + kPackSuffix;
+string Repository::lost_pack(const Recipe& recipe, const Listing& data) const {
+  std::vector<uint32_t> last_bytes(recipe.packs.size());
+  recipe.for_each_extent([&](const Extent& extent) {
+    last_bytes[extent.pack] = std::max(last_bytes[extent.pack], extent.offset + extent.length - 1);
+  });
+  for (size_t i = 0; i < recipe.packs.size(); ++i) {
+    const string name = recipe.packs[i] + kPackSuffix;
+    if (!data.contains(name) || data.at(name).bytes <= seal_.sealed_bytes(last_bytes[i])) return kData + name;
   }
   return "";
 }

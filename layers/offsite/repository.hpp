@@ -55,6 +55,8 @@ class Repository {
   std::optional<Lineage> lineage(const string& id) const;
   // Throws kCorrupt if the object is missing or damaged.
   string read_range(const string& name, Range range) const;
+  // A pack that the listing of kData shows to be missing or too short for the recipe, or an empty text.
+  string lost_pack(const Recipe& recipe, const Listing& data) const;
 
   void write(const string& name, string_view bytes);
   void remove(const string& name) { storage_->remove(stop_, name); }
@@ -72,8 +74,5 @@ class Repository {
   string id_;
   std::atomic<uint64_t> sent_bytes_ = 0;
 };
-
-// A pack of the recipe that is not in the listing of kData, or an empty text.
-string missing_pack(const Recipe& recipe, const Listing& data);
 
 }  // namespace offsite

@@ -55,6 +55,72 @@ class Keeping(OffsiteCase):
         self.s3.objects[key] = intact
         self.cluster.ok("verify", f"{URL}/{lost}")
 
+    def largest_pack(self, backup: str) -> str:
+        return max((key for key in self.s3.objects if backup in key), key=lambda key: len(self.s3.objects[key][0]))
+
+    def change_byte(self, key: str) -> None:
+        data, time = self.s3.objects[key]
+        self.s3.objects[key] = bytes([data[0] ^ 1]) + data[1:], time
+
+    def test_a_truncated_backup_is_listed_as_damaged_and_displaces_none(self) -> None:
+        self.put_blob(200_000)
+        self.backup()
+        pack = self.largest_pack(self.backup(URL, "--full")["id"])
+        data, time = self.s3.objects[pack]
+        for size in 0, len(data) - 1:
+            self.s3.objects[pack] = data[:size], time
+            self.cluster.ok("offsite", "prune", URL, "--keep", 1)
+            self.assertEqual([each["state"] for each in self.backups()], ["complete", "damaged"])
+
+    def test_backups_that_share_changed_bytes_spare_the_last_good_one(self) -> None:
+        good = [self.backup() for _ in range(2)][-1]
+        self.put_blob(200_000)
+        later = [self.backup()["id"] for _ in range(2)]
+        pack = self.largest_pack(later[0])
+        self.change_byte(pack)
+        done = self.cluster.run("offsite", "prune", URL, "--keep", 1)
+        self.assertEqual(self.ids(), [good["id"], *later])
+        self.assertIn(f"{pack} is damaged", done.stderr.decode())
+        self.download(good["location"])
+        self.assertEqual(self.backup(URL, "--keep", 1, "--full")["pruned"], 3)
+
+    def test_a_backup_fails_if_its_pruning_finds_it_damaged(self) -> None:
+        good = self.backup()
+        self.put_blob(200_000)
+        pack = self.largest_pack(self.backup()["id"])
+
+        def damage_after_the_sample(request: Request) -> None:
+            if request.method == "PUT" and "/backups/" in request.key:
+                self.change_byte(pack)
+
+        self.s3.hook = damage_after_the_sample
+        self.fails("reuses a damaged pack", "backup", URL, "--keep", 2)
+        self.assertIn("reuses a damaged pack", self.doctor())
+        self.download(good["location"])
+
+    def test_pruning_downloads_one_increment_and_not_its_own_upload(self) -> None:
+        for _ in range(3):
+            self.put_blob(200_000)
+            self.backup()
+        keys: list[str] = []
+        self.s3.hook = lambda request: keys.append(request.key) if request.method == "GET" else None
+        self.cluster.ok("offsite", "prune", URL, "--keep", 2)
+        successor = self.ids()[0]
+        self.backup(URL, "--keep", 1, "--full")
+        self.assertEqual({key.split(".")[0] for key in keys if key.endswith(".pack")}, {f"prod/data/{successor}"})
+
+    def test_a_schedule_reports_that_its_repository_vanished(self) -> None:
+        folder, loss = self.folder / "vault", "has lost its earlier backups"
+        schedule = self.cluster.start("backup", folder, "--every", "1s", "-o", "json")
+        schedule.line()
+        gone = folder.rename(self.folder / "gone")
+        until(lambda: any(folder.glob("backups/00000002-*")))
+        self.assertEqual(schedule.errors().count(loss), 1)
+        self.assertIn(loss, self.doctor())
+        old = json.loads((gone / "repository.json").read_text())["id"]
+        self.cluster.ok("health", "--retire", f"backups/vault-{old}", store="")
+        self.assertNotIn(loss, self.doctor())
+
     def test_partial_backups_spare_the_last_one_with_the_store(self) -> None:
         self.cluster.ok("store", "create", "shop", "--timeout", "1m")
         whole = self.backup()["id"]
