@@ -28,8 +28,16 @@ bool is_shell(pid_t id) {
   return std::ranges::count(kShells, name.substr(0, name.find(" (deleted)"))) > 0;
 }
 
-bool reads_pipe(pid_t id) {
-  return link_of(id, "fd/0").string().starts_with("pipe:");
+// The link of a descriptor has the permissions with which it was opened.
+bool writes_to(pid_t id, const fs::path& pipe) {
+  std::error_code ended, closed;
+  for (fs::directory_iterator file("/proc/" + std::to_string(id) + "/fd", ended), end; !ended && file != end;
+       file.increment(ended)) {
+    if (fs::read_symlink(*file, closed) == pipe &&
+        (file->symlink_status(closed).permissions() & fs::perms::owner_write) != fs::perms::none)
+      return true;
+  }
+  return false;
 }
 
 // The flags of the process's standard input, if that is /dev/null. Otherwise an empty text.
@@ -91,14 +99,22 @@ Drain::Processes Drain::find_processes() const {
 }
 
 // Of `server | logger`, only the server: the logger ends with its input.
+std::vector<pid_t> Drain::without_loggers(std::vector<pid_t> ids, const Processes& all) {
+  std::erase_if(ids, [&all](pid_t id) {
+    const fs::path input = link_of(id, "fd/0");
+    const auto feeds = [&](const auto& other) { return other.first != id && writes_to(other.first, input); };
+    return input.string().starts_with("pipe:") && std::ranges::any_of(all, feeds);
+  });
+  return ids;
+}
+
 std::vector<pid_t> Drain::foreground_of(pid_t shell, const Processes& all) {
   std::vector<pid_t> commands;
   for (const auto& [id, process] : all) {
     if (process.parent != shell || has_own_null_input(id, shell)) continue;
     if (!process.ignores_keyboard || all.at(shell).ignores_keyboard) commands.push_back(id);
   }
-  if (!std::ranges::all_of(commands, reads_pipe)) std::erase_if(commands, reads_pipe);
-  return commands;
+  return without_loggers(commands, all);
 }
 
 void Drain::terminate(pid_t id, const Processes& all) {
@@ -121,9 +137,12 @@ bool Drain::poll() {
   const Processes all = find_processes();
   // The daemons that the program has started may serve it, so they wait too.
   const bool root_first = !std::exchange(began_, true) && all.contains(root_);
+  std::vector<pid_t> top;
   for (const auto& [id, process] : all) {
-    if (root_first ? id == root_ : !all.contains(process.parent)) terminate(id, all);
+    if (root_first ? id == root_ : !all.contains(process.parent)) top.push_back(id);
   }
+  if (std::vector<pid_t> first = without_loggers(top, all); !first.empty()) top = std::move(first);
+  for (const pid_t id : top) terminate(id, all);
   for (const auto& [id, process] : all) kill(id, SIGCONT);
   return !all.empty();
 }

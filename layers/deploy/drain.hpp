@@ -46,6 +46,7 @@ class Drain {
   using Processes = std::map<pid_t, ProcessStat>;
 
   Processes find_processes() const;
+  static std::vector<pid_t> without_loggers(std::vector<pid_t> ids, const Processes& all);
   static std::vector<pid_t> foreground_of(pid_t shell, const Processes& all);
   void terminate(pid_t id, const Processes& all);
 
