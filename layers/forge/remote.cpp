@@ -124,6 +124,29 @@ void remember_store(const Git& git, const string& remote, const string& store) {
   git.run({"config", "--local", store_setting(remote), store});
 }
 
+// A submodule with a relative URL is in its superproject's store, which git drops when it resolves the URL.
+// git clones the submodule NAME from the superproject's top folder, into modules/NAME of its git directory.
+std::optional<string> store_of_superproject(const Git& git) {
+  const auto ask = [&git](const Strings& arguments) -> std::optional<string> {
+    layers::Spawn spawn = git.spawn(arguments);
+    spawn.environment["GIT_DIR"] = std::nullopt;
+    const layers::Finished done = git.attempt(spawn);
+    return done.status == 0 ? std::optional(first_line(done.output)) : std::nullopt;
+  };
+  if (!fs::exists(".gitmodules")) return std::nullopt;
+  const Strings directory{"rev-parse", "--absolute-git-dir"};
+  const string own = first_line(git.attempt(directory).output),
+               modules = ask(directory).value_or("") + "/modules/";
+  if (!own.starts_with(modules)) return std::nullopt;
+  const string setting = "submodule." + own.substr(modules.size()) + ".url";
+  if (!ask({"config", "--file", ".gitmodules", "--get", setting}).value_or("").starts_with('.'))
+    return std::nullopt;
+  const string branch = ask({"branch", "--show-current"}).value_or("");
+  const string remote = ask({"config", "--get", "branch." + branch + ".remote"}).value_or("origin");
+  const string named = split_url_store(ask({"remote", "get-url", "--", remote}).value_or("")).second;
+  return named.empty() ? ask({"config", "--get", store_setting(remote)}) : named;
+}
+
 int serve(aspen::PluginCommand& command, const string& service) {
   const string &remote = command.arguments[0], &url = command.arguments[1];
   const Git git = Git::here();
@@ -134,7 +157,8 @@ int serve(aspen::PluginCommand& command, const string& service) {
     std::cerr << "aspen: ASPEN_STORE does not apply, because " << layers::display(store_setting(remote))
               << " names " << store_text(*store) << '\n';
   }
-  const Repository repository = open_url(command, url, store);
+  const Repository repository =
+      open_url(command, url, is_open && !store ? store_of_superproject(git) : store);
   if (service == "receive-pack") return serve_push(repository);
   const View view(repository);
   if (is_open && !store) remember_store(git, remote, repository.forge.node.store_name());

@@ -52,6 +52,26 @@ class Forge(SequenceCase):
         self.assertIn("?store=NAME", refusal)
         self.assertNotIn("maybe", refusal)
 
+    def test_a_relative_submodule_is_in_its_superprojects_store(self) -> None:
+        self.cluster.ok("store", "create", "modules", "--timeout", "1m")
+        urls = {name: self.cluster.ok("repo", "create", name, store="modules").strip() for name in ("lib", "top")}
+        work, allowed = self.start(), ("-c", "protocol.aspen.allow=always")
+        work.git("push", urls["lib"], "main")
+        work.git("push", f"aspen://{self.name}", "main")
+        work.git(*allowed, "submodule", "add", urls["lib"], "vendor/lib")
+        work.git("config", "--file", ".gitmodules", "submodule.vendor/lib.url", "../lib")
+        work.git(*allowed, "submodule", "add", f"aspen://{self.name}", "absolute")
+        work.git("commit", "-am", "add submodules")
+        work.git("push", urls["top"], "main")
+        by_url, by_variable = self.folder(), self.folder()
+        by_url.git(*allowed, "clone", "--recursive", urls["top"], ".")
+        by_variable.variables["ASPEN_STORE"] = "modules"
+        by_variable.git("clone", "aspen://top", ".")
+        by_variable.variables["ASPEN_STORE"] = self.cluster.environment().get("ASPEN_STORE", "")
+        by_variable.git(*allowed, "submodule", "update", "--init")
+        for clone in by_url, by_variable:
+            self.assertEqual(clone.git("-C", "vendor/lib", "config", "remote.origin.aspenStore").strip(), "modules")
+
     def begin_push(self, user, old, new, ref):
         """Plays git's part up to the pack, so that a test can choose the pack and its time."""
         helper = subprocess.Popen(
