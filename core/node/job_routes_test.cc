@@ -75,6 +75,22 @@ TEST_F(JobRoutes, TheLeaderRefusesMoreThanTheSubmitterHas) {
   }
 }
 
+TEST_F(JobRoutes, ARetryLendsNobodyTheSubmittersRights) {
+  Client submitter = connect({"job", "kv-read:ci/"}), other = connect({"job"});
+  ASSERT_TRUE(send(submitter, "k", {{"kv-read:ci/"}}));
+  ASSERT_TRUE(send(submitter, "k", {.paths = {"/srv"}}));
+  const auto retry = [](Client& by, const char* id) {
+    return daemon::outcome(by.with<jobs::Jobs>([id](jobs::Jobs& all, rt::Cx& cx) -> rt::Task<Result<>> {
+      ASPEN_CO_CHECK(co_await all.cancel(cx, id));
+      co_return co_await all.retry(cx, id);
+    }));
+  };
+  EXPECT_THAT(retry(other, "k/1"), testing::StartsWith("PERMISSION_DENIED"));
+  EXPECT_EQ(retry(other, "k/2"), "ok");
+  EXPECT_EQ(retry(submitter, "k/1"), "ok");
+  EXPECT_EQ(retry(admin_, "k/1"), "ok");
+}
+
 TEST_F(JobRoutes, AJobFailsIfItAsksForMoreThanItsWorkerAllows) {
   Client host = connect({"job", "kv-read:ci/"});
   work(host, "k", {.confines = true, .allow = {"kv-read:ci/a", "kv-write:ci/"}});

@@ -236,6 +236,8 @@ rt::Task<Result<>> GroupClient::resume(rt::Cx& cx, std::string name, uint64_t li
     for (size_t i = 0; gave_up && i < group.members.size(); ++i) {
       if (!group.has(i) || is_alive(group.members[i])) continue;
       Exit& exit = group.members[i].record.exit;
+      const bool has_succeeded = group.members[i].record.policy.is_job() && exit.kind == ExitKind::normal;
+      if (has_succeeded && group.spec.members[i].restart == actor::Restart::temporary) continue;
       exit = {exit.count, ExitKind::shutdown};
       edit.update(group.member_name(i), group.members[i]);
     }

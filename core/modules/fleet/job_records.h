@@ -58,6 +58,8 @@ class JobSide {
   virtual Result<> check_kind(const std::string& kind) const = 0;
   // A new record for the job. Errors: NOT_FOUND, PERMISSION_DENIED, UNSUPPORTED.
   virtual rt::Task<Result<Record>> record_for(rt::Cx& cx, std::string id) = 0;
+  // Whether the record is of a run before the job's latest retry.
+  virtual rt::Task<Result<bool>> is_outdated(rt::Cx& cx, Stored stored) = 0;
   // The step that tells a workflow of another's exit.
   virtual Result<kv::Op> exit_signal(const Stored& watcher, const std::string& name,
                                      const Exit& exit) const = 0;

@@ -55,6 +55,13 @@ Result<> add_relation(const Services& services, const std::string& name, Record&
 rt::Task<Result<Stored>> find_party(rt::Cx& cx, Services& services, Party party) {
   for (Storage storage = services.storage(party.name, party.life);;) {
     Result<Stored> found = co_await storage.find(cx);
+    if (found && is_adopted_job(found->record)) {
+      // The leader erases it when its relations have been told.
+      ASPEN_CO_TRY(const bool is_outdated, co_await services.jobs->is_outdated(cx, *found));
+      if (!is_outdated) co_return found;
+      ASPEN_CO_CHECK(co_await cx.sleep(kRecheckPeriod));
+      continue;
+    }
     if (found || found.error().code != Code::NOT_FOUND || party.life != 0 ||
         !party.name.ends_with(kJobSuffix))
       co_return found;

@@ -5,7 +5,7 @@
 #include "core/base/hash.h"
 #include "core/kv_service/replica.h"
 #include "core/modules/fleet/tree.h"
-#include "core/modules/jobs/board/rows.h"
+#include "core/modules/jobs/board/retried.h"
 #include "core/modules/jobs/policy.h"
 
 namespace aspen::scope {
@@ -58,6 +58,13 @@ std::string cause_of_end(const std::string& name, const Stored& stored, const Ti
   if (exit.count > tie.run && exit.kind == ExitKind::linked) return "of its link to " + exit.message;
   if (exit.count > tie.run && exit.kind == ExitKind::killed) return "it was killed: " + exit.message;
   return fmt::format("its supervisor {:?} has shut it down", stored.record.policy.group);
+}
+
+// The row of the ended job, if it was retried after its record was made.
+rt::Task<Result<std::optional<kv::Record>>> find_retry(rt::Cx& cx, module::SystemStore& store, Tie tie) {
+  ASPEN_CO_TRY(kv::GetReply got, co_await store.get(cx, {board::retried_key(tie.kind, tie.job)}));
+  if (got.record && got.record->mod_revision < tie.life) got.record.reset();
+  co_return std::move(got.record);
 }
 
 }  // namespace
@@ -131,10 +138,14 @@ class JobKeeper::Kept {
     if (is_current && !stored.record.forced) co_return co_await follow(cx, std::move(stored), tie);
 
     const std::string id = board::JobRef{tie.kind, tie.job}.to_string();
-    ASPEN_CO_TRY(const jobs::Stopping job,
-                 co_await keeper_.jobs_.stop_job(cx, id, cause_of_end(name_, stored, tie)));
-    // A supervisor's patience with a handler has a limit of its own.
-    if ((is_current ? job.runs : !job.has_ended) && !ASPEN_MUTANT("job-child-overlaps")) co_return Next::poll;
+    ASPEN_CO_TRY(const std::optional<kv::Record> retried, co_await find_retry(cx, store_, tie));
+    if (!retried) {
+      ASPEN_CO_TRY(const jobs::Stopping job,
+                   co_await keeper_.jobs_.stop_job(cx, id, cause_of_end(name_, stored, tie)));
+      // A supervisor's patience with a handler has a limit of its own.
+      if ((is_current ? job.runs : !job.has_ended) && !ASPEN_MUTANT("job-child-overlaps"))
+        co_return Next::poll;
+    }
     Edit edit;
     if (is_current) {
       end_record(stored.record, ExitKind::shutdown, "");
@@ -186,8 +197,9 @@ class JobKeeper::Kept {
     const Bytes key = board::row_key(tie.kind, board::Table::job, coord::sortable(tie.job));
     ASPEN_CO_TRY(const kv::GetReply got, co_await store_.get(cx, {key}));
     board::JobRow job{.status = board::Status::failed, .error = "its job was deleted"};
-    if (got.record) {
-      ASPEN_CO_TRY(job, codec::decode<board::JobRow>(got.record->value, "job"));
+    ASPEN_CO_TRY(const std::optional<kv::Record> retried, co_await find_retry(cx, store_, tie));
+    if (const std::optional<kv::Record>& row = retried ? retried : got.record) {
+      ASPEN_CO_TRY(job, codec::decode<board::JobRow>(row->value, "job"));
     }
     daemon::Record& record = stored.record;
     const bool is_new = std::exchange(record.exit_position, tie.job) != tie.job;
@@ -212,7 +224,8 @@ class JobKeeper::Kept {
   // Whoever adds a relation also rewrites the record, so the view has that relation if it has the revision.
   rt::Task<Result<Next>> release(rt::Cx& cx, const Stored& stored) {
     const bool is_viewed = keeper_.viewed_.contains(name_) && keeper_.viewed_.at(name_) == stored.revision;
-    if (cx.now() - seen_at_ < kUnwatchedTime || !is_viewed) co_return Next::linger;
+    ASPEN_CO_TRY(const bool is_outdated, co_await keeper_.is_outdated(cx, stored));
+    if ((cx.now() - seen_at_ < kUnwatchedTime && !is_outdated) || !is_viewed) co_return Next::linger;
     const Bytes key = module::system_key(module::Area::daemon_record, name_);
     co_return co_await commit(cx, Edit().expect(key, stored.revision).erase(key).erase(tie_key()));
   }
@@ -308,6 +321,13 @@ rt::Task<Result<daemon::Record>> JobKeeper::record_for(rt::Cx& cx, std::string i
   daemon::Record record{.kind = job.kind, .exit_position = job.id};
   record.policy.placement.tags.emplace_back(daemon::kJobTag);
   co_return record;
+}
+
+rt::Task<Result<bool>> JobKeeper::is_outdated(rt::Cx& cx, Stored stored) {
+  const Tie tie{.kind = stored.record.kind, .life = stored.life, .job = stored.record.exit_position};
+  ASPEN_CO_CHECK(check_kind(tie.kind));
+  ASPEN_CO_TRY(const std::optional<kv::Record> retried, co_await find_retry(cx, *services_.node.store, tie));
+  co_return retried.has_value();
 }
 
 Result<kv::Op> JobKeeper::exit_signal(const Stored& watcher, const std::string& name,

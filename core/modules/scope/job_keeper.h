@@ -28,6 +28,7 @@ class JobKeeper final : public daemon::JobSide {
 
   Result<> check_kind(const std::string& kind) const override;
   rt::Task<Result<daemon::Record>> record_for(rt::Cx& cx, std::string id) override;
+  rt::Task<Result<bool>> is_outdated(rt::Cx& cx, daemon::Stored stored) override;
   Result<kv::Op> exit_signal(const daemon::Stored& watcher, const std::string& name,
                              const daemon::Exit& exit) const override;
   void on_record(const std::string& name, const daemon::Stored& stored) override;

@@ -90,6 +90,35 @@ TEST_F(JobKeeperTest, AMonitorIsToldOnceAndALinkNamesItsCause) {
   EXPECT_EQ(member_.program->events, 1);
 }
 
+TEST_F(JobKeeperTest, ARetryNeitherHidesAnExitNorPassesItToANewLink) {
+  const std::string retried = submit(), earlier = submit(), later = submit();
+  ASSERT_TRUE(call(&Fleet::link, retried + ".job", earlier + ".job", false, 0, 0));
+  const jobs::board::Batch both{{jobs::board::Cancel{1}, jobs::board::Retry{1}}, true};
+  ASSERT_TRUE(member_.write({.transaction = {.then = {coord::to_op(jobs::board::make_step("k", both))}},
+                             .keyspace = kv::Keyspace::system}));
+  ASSERT_TRUE(call(&Fleet::link, retried + ".job", later + ".job", false, 0, 0));
+  ASSERT_TRUE(eventually([&] { return info(earlier).state == "cancelled"; }));
+  EXPECT_EQ(info(retried).state, "ready");
+  ASSERT_TRUE(call(&jobs::Jobs::terminate, retried, "for good"));
+  ASSERT_TRUE(eventually([&] { return info(later).state == "cancelled"; }));
+  EXPECT_THAT(info(later).error, HasSubstr("for good"));
+}
+
+TEST_F(JobKeeperTest, ResumingASupervisorRepeatsNoTemporaryJobThatHasSucceeded) {
+  const daemon::SupervisorOptions options{.restarts_max = 1,
+                                          .restarts = {"temporary", ""},
+                                          .settings = {"job=bytes", "job=bytes"},
+                                          .payloads = {"a", "b"}};
+  ASSERT_TRUE(call(&Fleet::supervise, "line", {"a", "b"}, {"k", "k"}, options));
+  const uint64_t worker = call(&jobs::Jobs::work, "k", {.concurrency = 9}).value();
+  finish_attempt(worker, next(worker).token);
+  ASSERT_TRUE(eventually([&] { return exits(0) > 0; }));
+  for (int i = 0; i < 2; ++i) fail_attempt(worker, next(worker).token);
+  ASSERT_TRUE(eventually([&] { return !call(&Fleet::group, "line", 0)->failure.empty(); }));
+  ASSERT_TRUE(call(&Fleet::resume_group, "line", 0));
+  EXPECT_EQ(next(worker).payload, "b");
+}
+
 TEST_F(JobKeeperTest, ATicketGetsNoJobThatItCouldNotSubmit) {
   const std::string ticket = member_.ticket({.allow = crypto::parse_allow({"daemon:"}).value()}).value();
   daemon::DaemonNode client(open(options(node::Mode::client, "", ticket)));

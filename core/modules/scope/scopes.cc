@@ -77,7 +77,9 @@ Result<uint64_t> Scopes::add(rt::Cx& cx, const ScopeOptions& options, const std:
     outer->has_had_inner = true;
     watch(outer);
   }
-  if (options.deadline != 0) watch(scope);
+  // Also for an inherited deadline, or the scope would wait for the slow handlers of its siblings.
+  if (options.deadline != 0 || (scope->deadline != kNever && !ASPEN_MUTANT("scope-awaits-siblings")))
+    watch(scope);
   scopes_[++last_id_] = scope;
   return last_id_;
 }

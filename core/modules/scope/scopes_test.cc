@@ -117,6 +117,25 @@ TEST_F(ScopeTest, ADeadlineEndsInnerScopesTooAndIsNamed) {
   EXPECT_THAT(submit(owner, scope, "k"), StartsWith("DEADLINE_EXCEEDED"));
 }
 
+TEST_F(ScopeTest, AtADeadlineAScopeDoesNotWaitForItsSiblingsHandler) {
+  DaemonNode owner = client({"job"});
+  const uint64_t worker =
+      member_.with<Jobs, uint64_t>([](Jobs& all, rt::Cx& cx) { return all.work(cx, "slow", {}); }).value();
+  const auto open_in = [&](uint64_t outer) {
+    return owner.with<Scopes, uint64_t>([&](Scopes& all, rt::Cx& cx) {
+      return outer == 0 ? all.open(cx, {.deadline = 3 * kSecond}) : all.open_inner(cx, outer, {});
+    });
+  };
+  const uint64_t outer = open_in(0).value();
+  ASSERT_EQ(submit(owner, open_in(outer).value(), "waiting"), "waiting/1");
+  ASSERT_EQ(submit(owner, open_in(outer).value(), "slow"), "slow/1");
+  const auto take = [&](Jobs& all, rt::Cx& cx) { return all.next_requests(cx, worker); };
+  ASSERT_TRUE((member_.with<Jobs, std::vector<jobs::Request>>(take)));
+  const auto result = [](Jobs& all, rt::Cx& cx) { return all.result(cx, "waiting/1"); };
+  EXPECT_THAT((member_.with<Jobs, jobs::Value>(result).error().message),
+              StartsWith("job waiting/1 was cancelled, because the deadline"));
+}
+
 TEST_F(ScopeTest, WithoutItsOwnerAnOuterJobWaitsForTheInnerHandler) {
   DaemonNode owner = client({"job"});
   const uint64_t outer = open_scope(owner);

@@ -1,6 +1,7 @@
 // The rows that tell more about a job: what it was submitted with, its log, and its failed attempts. All
 // count in JobRow::extra_bytes, so a job without any costs no lookup.
 #include "core/modules/jobs/board/board.h"
+#include "core/modules/jobs/board/retried.h"
 
 namespace aspen::coord::board {
 
@@ -58,6 +59,7 @@ Result<> Board::erase_details(const JobRow& job) {
   if (job.extra_bytes == 0 || !keeps_details()) return {};
   std::vector<Bytes> rows{key(Table::input, sortable(job.id))};
   if (ends_runs()) rows.push_back(key(Table::active_id, sortable(job.id)));
+  if (ends_runs()) rows.push_back(retried_key(kind_, job.id));
   if (asks_for_rights(job.policy)) rows.push_back(key(Table::rights, sortable(job.id)));
   for (uint32_t attempt = 1; attempt <= std::min(job.attempt, kFailuresMax); ++attempt)
     rows.push_back(failure_key(kind_, job.id, attempt));

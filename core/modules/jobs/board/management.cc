@@ -1,7 +1,18 @@
 // What an operator does to a kind and its jobs: retry, terminate, pause, configure and purge.
+#include "core/base/mutant.h"
 #include "core/modules/jobs/board/board.h"
+#include "core/modules/jobs/board/retried.h"
 
 namespace aspen::coord::board {
+namespace {
+
+// A ticket has every right of the tickets that were made from it. Paths need only the permission `job`.
+bool may_retry(const std::optional<module::Author>& author, const RightsRow& job) {
+  if (job.rights.allow.empty() && job.rights.secrets.empty()) return true;
+  return author && std::ranges::mismatch(author->tickets, job.submitter.tickets).in1 == author->tickets.end();
+}
+
+}  // namespace
 
 Result<std::string> Board::find_obstacle(const JobRow& job) {
   if (job.status == Status::succeeded) return "it has succeeded; submit a new job";
@@ -32,6 +43,13 @@ Result<std::string> Board::find_obstacle(const JobRow& job) {
 Result<Outcome> Board::run(const Retry& retry) {
   ASPEN_TRY(std::optional<JobRow> job, find(retry.id));
   if (!job) return Outcome{no_such_job({kind_, retry.id})};
+  ASPEN_TRY(const std::optional<AttemptRights> rights, rights_for(*job));
+  if (rights && !may_retry(author_, rights->row) && !ASPEN_MUTANT("job-retry-borrows-rights")) {
+    return Outcome{Error(Code::PERMISSION_DENIED,
+                         fmt::format("job {} has its submitter's rights; retry it with that ticket or one "
+                                     "that it was made from, or submit a new job",
+                                     name(retry.id)))};
+  }
   ASPEN_TRY(const FlowRow flow, read_flow(*job));
   if (flow.diverged) {
     ASPEN_CHECK(enqueue(*job, 0));
@@ -59,6 +77,12 @@ Result<Outcome> Board::run(const Retry& retry) {
   }
 
   if (expiry) ASPEN_CHECK(stop_keeping(*job, *expiry));
+  if (ends_runs() && !ASPEN_MUTANT("job-retry-hides-exit")) {
+    const Bytes row = retried_key(kind_, job->id), ended = codec::encode(*job);
+    ASPEN_TRY(const std::optional<Bytes> earlier, object_.get(row));
+    if (!earlier) job->extra_bytes += kExtraRowBytes + ended.size();
+    ASPEN_CHECK(object_.put(row, ended));
+  }
   join_lane(job->policy, 1);
   state_.unfinished_bytes += job->payload_bytes;
   job->finished = 0;

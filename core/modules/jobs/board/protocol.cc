@@ -163,7 +163,7 @@ bool is_producer(const Operation& operation) {
 
 bool needs_author(const Operation& operation) {
   const auto* submit = std::get_if<Submit>(&operation);
-  if (submit == nullptr) return schedule_in(operation) != nullptr;
+  if (submit == nullptr) return schedule_in(operation) != nullptr || std::holds_alternative<Retry>(operation);
   return submit->delay > 0 || !submit->after.empty() || submit->rights;
 }
 
