@@ -109,13 +109,90 @@ test('a lost all keeps its waits with the defaults of 0.3', async (t) => {
   assert.equal(await outcomeOf(await signalled(t, ['a'], pollAfter(LOSERS.all), '0.3')), 'taken');
 });
 
+const twice = async (flow) => [await flow.wait('a'), await flow.wait('a')];
+const inTurn = async (flow) => [await flow.wait('a'), await flow.wait('b')];
+const byHand = (...makers) => new Promise((resolve) => makers.forEach((make) => make().then(resolve)));
+
+async function awaitsLate(flow) {
+  const early = flow.wait('a');
+  return [await flow.wait('b'), await early];
+}
+
 for (const [name, make] of Object.entries({
   'all in a nested function': (flow) => awaiting(() => awaiting(() => LOSERS.all(flow))),
   'all in a hand-made promise': (flow) => new Promise((resolve) => LOSERS.all(flow).then(resolve)),
   'all of nested functions': (flow) => Promise.all(both(flow).map((wait) => awaiting(() => awaiting(() => wait)))),
+  'nested function that keeps waiting': (flow) => awaiting(() => inTurn(flow)),
+  'nested function in a callback': (flow) => Promise.resolve().then(() => inTurn(flow)),
+  'nested function that starts late': async (flow) => [await 0, await 0, await inTurn(flow)],
+  'function that has not awaited its wait': awaitsLate,
+  'promise that is resolved from outside': (flow) => {
+    let resolve;
+    const promise = new Promise((given) => (resolve = given));
+    flow.wait('a').then(resolve);
+    return promise;
+  },
 })) {
-  test(`a signal that a lost ${name} has taken pauses the next wait`, async (t) => {
+  inBothModes(`a signal that a lost ${name} has taken pauses the next wait`, async (t) => {
     assert.match(await outcomeOf(await signalled(t, ['a'], pollAfter(make))), /has lost a race/);
+  });
+}
+
+for (const [name, race] of Object.entries({
+  'a wait in a hand-made race': (flow) => byHand(() => flow.wait('a'), () => flow.sleep(1)),
+  'a function in a hand-made race': (flow) => byHand(() => inTurn(flow), () => flow.sleep(1)),
+  'a nested function in a select': (flow) => flow.select({ lost: awaiting(() => inTurn(flow)), late: flow.sleep(1) }),
+})) {
+  for (const [defaults, outcome] of [['0.3', /^taken$/], ['0.4', /has lost a race/]]) {
+    test(`a signal that ${name} has taken gives ${outcome} with the defaults of ${defaults}`, async (t) => {
+      const handler = (flow) => race(flow).then(() => flow.wait('go')).then(() => poll(flow, 'a'));
+      assert.match(await outcomeOf(await signalled(t, ['a'], handler, defaults)), outcome);
+    });
+  }
+}
+
+const keeping = (make, race = (...racers) => Promise.race(racers)) => async (flow) => {
+  const kept = make(flow);
+  await race(kept, flow.sleep(1));
+  await flow.wait('go');
+  return kept;
+};
+
+for (const [name, [program, expected]] of Object.entries({
+  'a background loop beside a loser': [async (flow) => {
+    const seen = [];
+    const loser = awaiting(() => awaiting(() => flow.wait('never')));
+    (async () => {
+      while (seen.length < 2) seen.push(await flow.wait('a'));
+    })();
+    await Promise.race([loser, flow.sleep(1)]);
+    await flow.wait('go');
+    return seen;
+  }, [[1, 2], 3]],
+  'a background loop that a winner started': [async (flow) => {
+    let seen;
+    await Promise.race([flow.wait('never'), awaiting(() => {
+      twice(flow).then((values) => (seen = values));
+      return flow.sleep(1);
+    })]);
+    await flow.wait('go');
+    return seen;
+  }, [[1, 2], 3]],
+  'a kept nested loser': [keeping((flow) => awaiting(() => twice(flow))), [[1, 2], 3]],
+  'a kept loser that awaits late': [keeping(awaitsLate), [[4, 1], 2]],
+  'a kept loser of a hand-made race': [keeping((flow) => flow.wait('a'), (one, other) => byHand(() => one, () => other)), [1, 2]],
+  'a hand-made wrapper': [keeping((flow) => byHand(() => twice(flow)), (_, timer) => timer), [[1, 2], 3]],
+  'a hand-made queue': [async (flow) => {
+    let next;
+    const first = new Promise((resolve) => flow.wait('go').then(() => resolve(void next())));
+    const second = new Promise((resolve) => (next = () => twice(flow).then(resolve)));
+    await first;
+    return second;
+  }, [[1, 2], 3]],
+})) {
+  inBothModes(`${name} takes its signals without a pause`, async (t) => {
+    const job = await signalled(t, ['a', 'a', 'a', 'b'], async (flow) => [await program(flow), await poll(flow, 'a')]);
+    assert.deepEqual(await outcomeOf(job), expected);
   });
 }
 

@@ -13,8 +13,6 @@ const { then } = Promise.prototype;
 /** @type {WeakMap<object, Command>} by their handles */
 const commands = new WeakMap();
 
-const isInExecutor = () => /^\s+at new Promise /.test(String(new Error().stack).split('\n')[4] ?? '');
-
 /** @type {(handle: Handle) => Command} */
 const commandOf = (handle) => /** @type {Command} */ (commands.get(handle));
 
@@ -35,8 +33,6 @@ class Handle extends Promise {
     const next = super.then(onValue, onError);
     if (command.routine.races.isDeep) followAwait(command);
     followCommand(next, command);
-    if (command.signal === undefined) return next;
-    command.isHandMade ||= command.routine.races.isDeep && isInExecutor();
     return next;
   }
 
@@ -57,8 +53,6 @@ class Command {
   done = false;
   /** @type {string | undefined} the name of the one that it waits for */
   signal;
-  /** Whether it was given a listener inside `new Promise`. */
-  isHandMade = false;
   wasAwaited = false;
   #withdrawn = false;
   #waiters = 0;

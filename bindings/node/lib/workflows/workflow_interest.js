@@ -14,7 +14,6 @@ const interests = new WeakMap();
 const awaiters = new WeakMap();
 /** @type {Promise<unknown> | undefined} the one whose job runs */
 let resolving;
-let made = 0;
 
 /** @type {(source: Source) => boolean} steps, timers and children go on after a loss */
 const mayWait = (source) => source instanceof Interest || source.signal !== undefined;
@@ -28,7 +27,6 @@ class Interest {
   done = false;
   /** The first job of a `then` runs its callback. A second one adopts the promise that the callback returned. */
   jobs = 0;
-  order = ++made;
   #waiters = 0;
   #hasLost = false;
   #sources;

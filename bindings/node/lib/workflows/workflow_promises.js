@@ -8,6 +8,7 @@ const { promiseHooks } = require('node:v8');
 const { handlers } = require('../jobs/job_attempt.js');
 const { combine, withdrawLosers } = require('./workflow_command.js');
 const { followChain, followPromise, onJob } = require('./workflow_interest.js');
+const { enterJob } = require('./workflow_paths.js');
 const { Rejections } = require('./workflow_rejections.js');
 const { hasBaseClass } = require('../base/realm.js');
 
@@ -80,7 +81,14 @@ function onInit(promise, parent) {
   if (parent !== undefined) promises.awaited(parent);
   if (isOwn && races.isDeep) followPromise(promise, parent, listen);
   else if (parent !== undefined) followChain(promise, parent);
+  if (isOwn && races.isDeep) races.paths.add(promise, parent, onInit);
   if (isOwn) promises.add(promise, parent);
+}
+
+/** @param {Promise<unknown>} promise */
+function onBefore(promise) {
+  onJob(promise);
+  enterJob(promise);
 }
 
 /** @type {(promise: Promise<unknown>, onValue: () => void, onError?: (error: unknown) => void) => void} unseen by the hook */
@@ -108,7 +116,7 @@ class PromiseWatch {
     this.#open = true;
     if (watches++ > 0) return;
     try {
-      removeHook = promiseHooks.createHook({ init: onInit, before: onJob });
+      removeHook = promiseHooks.createHook({ init: onInit, before: onBefore });
     } catch {
       rejections ??= new Rejections(() => watches > 0);
     }

@@ -1,11 +1,13 @@
 // Keeps a wait that has lost a race from taking a signal that nothing will see.
 //
 // A wait behind `then`, `catch`, `finally`, `Promise.all` and the like is known, and can be withdrawn. So is one that a
-// racing async function awaits itself. Of one in a nested function or a hand-made promise, only the signs of a loss can
-// be seen, and the run pauses at them.
+// racing async function awaits itself. Any other loser stays open, and the run pauses at the next wait of its name. `Paths`
+// finds those. No path leads to a promise that is resolved from outside its executor, so a loser is also suspected if
+// it settles in a signal's turn, or is pending while two waits share a name.
 'use strict';
 
 const { Interest, expose, followPromise, interests, mayWait } = require('./workflow_interest.js');
+const { Paths } = require('./workflow_paths.js');
 
 /** @import { Command } from './workflow_command.js' */
 /** @import { Listen } from './workflow_interest.js' */
@@ -14,10 +16,8 @@ const { Interest, expose, followPromise, interests, mayWait } = require('./workf
 class Races {
   /** @type {Interest[]} lost, and not left yet */
   #losers = [];
-  /** @type {Map<Interest, Interest>} the unsettled promises in races and other combinations, with the first of those */
-  #members = new Map();
-  /** @type {WeakMap<Command, Interest>} the `all` or `allSettled` of a wait */
-  #gathered = new WeakMap();
+  /** @type {Set<Interest>} the unsettled promises in races and other combinations */
+  #members = new Set();
   /** @type {Set<Interest>} the losers that may be behind this turn's signal */
   #suspects = new Set();
   /** @type {Map<string, Interest>} by the name of a signal that one has taken */
@@ -34,6 +34,7 @@ class Races {
    */
   constructor(isDeep, onSettled) {
     this.isDeep = isDeep;
+    this.paths = new Paths(onSettled);
     this.#onSettled = onSettled;
   }
 
@@ -62,8 +63,8 @@ class Races {
     const sources = [...commands, ...members];
     const whole = new Interest(sources);
     interests.set(combined, whole);
-    members.forEach((member, index) => this.#watch(promises[index], member, whole));
-    if (!isRace) for (const wait of [...commands, ...members.flatMap((one) => one.wait ?? [])]) this.#gathered.set(wait, whole);
+    members.forEach((member, index) => this.#watch(promises[index], member));
+    if (isRace) this.paths.markRace(combined);
     this.#onSettled(combined, () => {
       if (isRace && !whole.isLeft) whole.leaveSources();
       whole.settle();
@@ -83,10 +84,10 @@ class Races {
     return interest;
   }
 
-  /** @type {(promise: Promise<unknown>, member: Interest, whole: Interest) => void} */
-  #watch(promise, member, whole) {
+  /** @type {(promise: Promise<unknown>, member: Interest) => void} */
+  #watch(promise, member) {
     if (this.#members.has(member)) return;
-    this.#members.set(member, whole);
+    this.#members.add(member);
     this.#onSettled(promise, () => {
       this.#members.delete(member);
       if (this.#suspects.has(member) && this.#signal !== undefined) this.#takers.set(this.#signal, member);
@@ -94,7 +95,7 @@ class Races {
   }
 
   get #left() {
-    return [...this.#members.keys()].filter(({ isLeft }) => isLeft);
+    return [...this.#members].filter(({ isLeft }) => isLeft);
   }
 
   /** The waits whose callbacks have lost a race, and have not run. */
@@ -104,19 +105,17 @@ class Races {
 
   /** @type {(wait: Command, place: string) => void} */
   onWait(wait, place) {
-    if (this.isDeep) this.#fresh.set(wait, place);
+    if (!this.isDeep) return;
+    this.#fresh.set(wait, place);
+    this.paths.addWait(wait);
   }
 
   /** @param {Command | undefined} command the one whose value it delivers */
   onTurn(command) {
+    this.paths.onTurn(command);
     this.#signal = command?.signal;
     if (command?.signal === undefined) return;
     this.#suspects = new Set(this.#left.filter(({ isOpaque }) => isOpaque));
-    // One signal does not end a loser that waits for several. Its `all` was made between its own start and the race.
-    const order = this.#gathered.get(command)?.order ?? 0;
-    for (const loser of this.#suspects) {
-      if (loser.order < order && order < (this.#members.get(loser)?.order ?? 0)) this.#takers.set(command.signal, loser);
-    }
   }
 
   /**
@@ -129,9 +128,12 @@ class Races {
     const fresh = this.#fresh;
     this.#fresh = new Map();
     const hasOrphan = this.#left.some((loser) => loser.isFunction || loser.isOpaque);
-    const older = [...open].filter((one) => !fresh.has(one) && (hasOrphan || one.isHandMade));
-    for (const [{ signal = '' }, place] of fresh) {
-      if (!this.#takers.get(signal)?.isLeft && !older.some((one) => one.signal === signal)) continue;
+    const older = [...open].filter((one) => !fresh.has(one));
+    for (const [wait, place] of fresh) {
+      const { signal = '' } = wait;
+      const rivals = older.filter((one) => one.signal === signal);
+      const isSuspect = this.#takers.get(signal)?.isLeft || (hasOrphan && rivals.length > 0);
+      if (!isSuspect && !this.paths.followsLoser(wait, rivals)) continue;
       return `the wait for the signal ${signal} at ${place} follows one inside a function or a promise that has lost a race, `
         + 'and that takes a signal unseen; race the waits themselves, or use flow.select';
     }
