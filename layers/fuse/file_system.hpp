@@ -123,6 +123,8 @@ class FileSystem {
   // Without an offset, it appends.
   virtual void write(const Caller& caller, InodeId id, const Handle& handle, std::optional<uint64_t> offset,
                      std::string_view data) = 0;
+  // Takes the pages that a shared mapping has changed. They never extend the file.
+  virtual void write_pages(InodeId, uint64_t, std::string_view) { throw Errno(ENODEV); }
   // Makes the file at least this long.
   virtual void extend(InodeId id, uint64_t size) = 0;
   // Stores a file's changes. After a failure they are kept, so each later sync tries again.

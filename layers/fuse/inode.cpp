@@ -87,7 +87,7 @@ void Inode::settle_appends(const aspen::Entry& row) {
   if (!dirty()) discard_changes();
 }
 
-void Inode::yield_to_later_writes(const aspen::Entry& row) {
+void Inode::yield_to_later_writes(const aspen::Entry& row, uint64_t stored_size) {
   if (changes_.extents().empty() || !changes_.appended().empty()) return;
   const auto commits = overwrites_.read(volume_.store, row, row_.content_version, current_at_revision_);
   if (!commits) {
@@ -99,8 +99,13 @@ void Inode::yield_to_later_writes(const aspen::Entry& row) {
     for (const auto& [start, end] : commit.ranges | std::views::reverse) {
       changes_.drop_older(start, end, commit.time_ns);
       before_resize_.drop_older(start, end, commit.time_ns);
+      if (end >= unmapped_end_ && unmapped_ns_ < commit.time_ns)
+        unmapped_end_ = std::min(unmapped_end_, start);
     }
   }
+  // A page may arrive long after a mapping changed it, so it yields to a truncation of any time.
+  for (Changes* each : {&changes_, &before_resize_})
+    each->drop_older(std::max(stored_size, unmapped_end_), UINT64_MAX, INT64_MAX);
   account();
   if (!dirty()) discard_changes();
 }
@@ -143,7 +148,7 @@ void Inode::load(bool with_chunks) {
   }
   if (row) settle_appends(stored);
   if (changed) {
-    yield_to_later_writes(stored);
+    yield_to_later_writes(stored, row->size);
     chunks_.reset();
     changed_elsewhere_ = stale_pages_ = changed_since_shown_ = true;
     content_revision_ = stored.mod_revision;
@@ -209,6 +214,7 @@ void Inode::discard_changes() {
   before_resize_ = {};
   overwrites_ = {};
   written_chunks_.clear();
+  unmapped_end_ = 0;
   written_ns_ = 0;
   failed_ = false;
   in_doubt_.clear();
@@ -288,8 +294,10 @@ Bytes Inode::read(uint64_t offset, uint64_t size, bool sequential) {
   }
   for (;;) {
     volume_.fence.require_held(id, content_revision_);
-    if (const uint64_t end = changes_.size(row_.size); offset + size > end)
-      read_end_ = std::min(end, read_end_.value_or(end));
+    const uint64_t end = changes_.size(row_.size);
+    padding_.fill(offset, std::min(end, offset + size));
+    if (offset < end && offset + size > end) padding_.add(end);
+    if (offset + size > end) read_end_ = std::min(end, read_end_.value_or(end));
     try {
       return read_chunks(offset, size);
     } catch (const aspen::Error& error) {
@@ -313,20 +321,39 @@ void Inode::note_change() {
 }
 
 void Inode::write(std::optional<uint64_t> offset, std::string_view data) {
+  prepare_write(!offset);
+  buffer(offset, data);
+  if (offset) unmapped_end_ = std::max(unmapped_end_, *offset + data.size()), unmapped_ns_ = last_call_ns_;
+}
+
+void Inode::write_pages(uint64_t offset, std::string_view pages) {
+  if (offset + pages.size() > changes_.size(row_.size)) expire();  // the file may have grown again
+  prepare_write(false);
+  const uint64_t size = changes_.size(row_.size);
+  if (offset >= size) return;
+  for (const auto& [start, data] : padding_.strip(offset, pages.substr(0, size - offset)))
+    buffer(start, data);
+}
+
+void Inode::prepare_write(bool append) {
   abandon_if_fenced();
   // Clocks order a write only against commits that this mount has not seen, so keep those few.
   try {
-    if (offset && !held) refresh_if_old();
+    if (!append && !held) refresh_if_old();
   } catch (...) {
     report_failure([&] { return "cannot check " + describe() + " before a write"; });
   }
   const bool appending = !changes_.appended().empty();
-  if (full() || (dirty() && appending == offset.has_value())) commit();
+  if (full() || (dirty() && appending != append)) commit();
+}
+
+void Inode::buffer(std::optional<uint64_t> offset, std::string_view data) {
   const uint64_t at = offset.value_or(changes_.size(row_.size));
   if (at + data.size() > kFileBytesMax) throw Errno(EFBIG);
   note_change();
   if (offset) {
     changes_.write(at, data, last_call_ns_);
+    padding_.fill(at, at + data.size());
   } else {
     changes_.append(row_.size, data);
   }

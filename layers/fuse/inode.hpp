@@ -12,6 +12,7 @@
 
 #include "layers/fuse/changes.hpp"
 #include "layers/fuse/overwrites.hpp"
+#include "layers/fuse/page_padding.hpp"
 #include "layers/fuse/update.hpp"
 
 namespace layers::fuse {
@@ -56,10 +57,12 @@ class Inode {
   // Where a read has met the end of the file since the previous call. The kernel pads that page with zeros.
   std::optional<uint64_t> take_read_end() { return std::exchange(read_end_, std::nullopt); }
 
-  // These three require has_chunks(). Appends get their offset when they are stored, so a read that reaches
+  // These four require has_chunks(). Appends get their offset when they are stored, so a read that reaches
   // them stores them first.
   Bytes read(uint64_t offset, uint64_t size, bool sequential);
   void write(std::optional<uint64_t> offset, std::string_view data);
+  // Writes a mapping's pages, without their padding and without what lies beyond the end of the file.
+  void write_pages(uint64_t offset, std::string_view pages);
   // Commits at once, because a later commit would cut what other mounts have written by then.
   void resize(uint64_t size, bool may_shrink, const Edit& edit = {});
 
@@ -89,10 +92,12 @@ class Inode {
 
   void load(bool with_chunks);
   void settle_appends(const aspen::Entry& row);
-  void yield_to_later_writes(const aspen::Entry& row);
+  void yield_to_later_writes(const aspen::Entry& row, uint64_t stored_size);
   Overwrite overwrite() const;
   bool abandon_if_fenced();
   void note_change();
+  void prepare_write(bool append);
+  void buffer(std::optional<uint64_t> offset, std::string_view data);
   bool full() const;
   void account();
   void discard_changes();
@@ -117,6 +122,10 @@ class Inode {
   Clock::time_point reread_chunks_at_{};
   Clock::time_point read_at_{};
   std::optional<uint64_t> read_end_;
+  PagePadding padding_;
+  // The highest end and the last time of the unstored writes at offsets, except for those of mappings.
+  uint64_t unmapped_end_ = 0;
+  int64_t unmapped_ns_ = 0;
   // The rows of commits on `revision_` that timed out, with the number of bytes that each appends.
   std::map<std::string, uint64_t> in_doubt_;
   uint64_t fence_losses_ = 0;  // when it became dirty

@@ -215,11 +215,15 @@ void on_write(fuse_req_t request, fuse_ino_t id, const char* data, size_t size, 
               fuse_file_info* info) {
   answer(request, "write", id, nullptr, [&](FileSystem& files) {
     // The kernel's offset of an append comes from its cached size.
-    const bool append = (info->flags & O_APPEND) != 0 && !info->writepage;
+    const bool append = (info->flags & O_APPEND) != 0;
     Handle& handle = *handle_of<Handle>(info);
     handle.has_written = true;
-    files.write(caller_of(request), id, handle, append ? std::nullopt : std::optional<uint64_t>(offset),
-                {data, size});
+    if (info->writepage) {
+      files.write_pages(id, offset, {data, size});
+    } else {
+      files.write(caller_of(request), id, handle, append ? std::nullopt : std::optional<uint64_t>(offset),
+                  {data, size});
+    }
     // The kernel sends no fsync after a write that bypasses its cache.
     if (info->flags & O_DSYNC && bypasses_cache(files, handle)) files.sync(id, handle);
     if (info->writepage && mount_of(request).mapped_writes.must_store(id)) files.write_back(id);

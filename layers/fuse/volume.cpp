@@ -221,6 +221,10 @@ class Volume final : public FileSystem {
     if (padded_page) kernel.drop_pages(id, *padded_page);
   }
 
+  void write_pages(InodeId id, uint64_t offset, std::string_view pages) override {
+    LockedInode(inodes_.find(id))->write_pages(offset, pages);
+  }
+
   void extend(InodeId id, uint64_t size) override { LockedInode(inodes_.find(id))->resize(size, false); }
 
   void sync(InodeId id, Handle& handle) override {
