@@ -1,6 +1,7 @@
 // What the leader of a named store does in the background: it keeps the addresses in the catalog current, and
 // copies what its state machine has to know from the default store.
 #include "core/base/log.h"
+#include "core/base/mutant.h"
 #include "core/module/author.h"
 #include "core/module/belongings.h"
 #include "core/module/tasks.h"
@@ -24,9 +25,14 @@ rt::Task<Result<>> Replica::keep_up(rt::Cx& cx) {
     revocations_ = 0;
     co_return Result<>();
   }
-  ASPEN_CO_CHECK(watch_outbox());
-  const Result<> revoked = co_await inherit_revocations(cx);
-  const Result<> cordoned = co_await inherit_cordons(cx);
+  const Result<> watched = watch_outbox();
+  const Result<> revoked = watched ? co_await inherit_revocations(cx) : watched;
+  const Result<> cordoned = watched ? co_await inherit_cordons(cx) : watched;
+  // The next read of the damage may stop this replica, and a group of two needs its vote to replace it.
+  const auto is_corrupt = [](const Result<>& read) { return !read && read.error().code == Code::CORRUPT; };
+  if ((is_corrupt(revoked) || is_corrupt(cordoned)) && !ASPEN_MUTANT("stores-upkeep-ignores-damage"))
+    ASPEN_CO_CHECK(co_await scrub(cx));
+  ASPEN_CO_CHECK(watched);
   const auto is_member = [this](const NodeId& one) { return node_.roster().find(one) != nullptr; };
   if (settled(entry(), node_.roster()) != entry() && std::ranges::all_of(entry().nodes, is_member))
     ASPEN_CO_CHECK(co_await host_.store(cx, entry_));
