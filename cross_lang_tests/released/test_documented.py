@@ -5,7 +5,7 @@ import subprocess
 import sys
 
 import pytest
-from release_trees import COMMITS, ENVIRONMENT, with_own_bindings, with_todays_bindings
+from release_trees import COMMITS, ENVIRONMENT, compile_program, with_own_bindings, with_todays_bindings
 
 # Edits of what a page expects, where its release's result was wrong: the page, the old text and the new one.
 CORRECTIONS = {
@@ -20,8 +20,11 @@ IGNORED = '.* held the engine up for .*\\n"'
 @pytest.mark.long
 @pytest.mark.parametrize("binding", ["own", "today"])
 @pytest.mark.parametrize("release", COMMITS)
-def test_the_examples_print_what_their_manual_says(release, binding):
+def test_the_examples_print_what_their_manual_says(release, binding, tmp_path):
     tree = with_own_bindings(release, "python", "node") if binding == "own" else with_todays_bindings(release)
+    # On a busy machine, the first build of the Go binding takes longer than an example may.
+    (tmp_path / "main.go").write_text('package main\nimport _ "aspen"\nfunc main() {}\n')
+    compile_program(tree, "go", tmp_path)
     for page, old, new in CORRECTIONS.get(release, ()):
         (tree / page).write_text((tree / page).read_text().replace(old, new))
     checker = tree / "scripts/check_docs"
