@@ -19,6 +19,14 @@ constexpr DurationNs kStoreUserPeriod = 60 * kMillisecond;  // at the mean
 constexpr double kWatcherShare = 0.1;
 constexpr DurationNs kStepTime = 120 * kSecond;
 
+// The balancer leaves the groups of a member alone for a while after its disk was slow.
+bool holds_groups_on_probation(Machine* machine) {
+  if (machine->engine() == nullptr || machine->engine()->groups() == nullptr) return false;
+  return std::ranges::any_of(machine->engine()->groups()->all(), [machine](const node::Group* group) {
+    return machine->host()->executor().now() < group->driver().standing().probation_ends;
+  });
+}
+
 }  // namespace
 
 void Scaling::run(DurationNs faulty) {
@@ -73,6 +81,10 @@ bool Scaling::await_health() {
 }
 
 bool Scaling::await_spread(size_t voters) {
+  const auto may_balance = [this] {
+    return std::ranges::none_of(console_.cluster.machines(), holds_groups_on_probation);
+  };
+  console_.world.run_until(may_balance, 2 * kStepTime);
   return console_.insist("members change", "store list",
                          [voters](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
                            ASPEN_CO_TRY(const auto all, co_await module_at<stores::Stores>(at).list(cx));

@@ -93,7 +93,15 @@ rt::Task<Result<>> OwnershipLoad::check_order(rt::Cx& cx, Visit at) {
           inner.made > outer.seen_alive)
         continue;
       ASPEN_CO_TRY(const bool outlives, co_await is_alive(cx, at, inner));
-      if (outlives && !at.dead())
+      if (!outlives || at.dead()) continue;
+      // A job waits by the cluster's time, which leaps when a majority's clocks do.
+      if (outer.sort == Sort::job) {
+        ASPEN_CO_TRY(const jobs::Info job,
+                     co_await at.engine->modules().get<jobs::Jobs>().info(cx, outer.name));
+        if (std::cmp_greater_equal(job.finished_ms - job.submitted_ms, module::kInnerTime / kMillisecond))
+          break;
+      }
+      if (!at.dead())
         world_.violate("inner work ends first",
                        fmt::format("{} has ended before {}", outer.name, inner.name));
     }
