@@ -283,6 +283,27 @@ TEST_F(Capi, ACancelledOpenIsCancelled) {
   EXPECT_EQ(aspen_op_take_node(open.get()), nullptr);
 }
 
+// The delay converges on the moment at which the open ends.
+TEST_F(Capi, ACancelledOpenHasFreedItsDirectory) {
+  const std::string dir = root_ + "/n";
+  aspen_node_options_t options;
+  aspen_node_options_init(&options, sizeof options);
+  options.mode = ASPEN_MODE_EMBEDDED;
+  options.dir = dir.c_str();
+  int64_t delay_ns = 5'000'000;
+  Op previous;  // freeing it would wait for its node
+  for (int round = 0; round < 100; ++round) {
+    aspen_op_t* raw = nullptr;
+    ASSERT_EQ(aspen_node_open(&options, nullptr, 0, &raw), ASPEN_OK);
+    (void)aspen_op_wait(raw, delay_ns);
+    aspen_op_cancel(raw);
+    previous = finished(raw);
+    const NodePtr node(aspen_op_take_node(raw));
+    ASSERT_EQ(aspen_op_status(raw), node ? ASPEN_OK : ASPEN_CANCELLED) << aspen_op_message(raw);
+    delay_ns += node ? -delay_ns / 10 : delay_ns / 10;
+  }
+}
+
 TEST_F(Capi, AFreedPendingOperationLeavesAnEventWithoutIt) {
   NodePtr node = embedded();
   aspen_cq_t* raw = nullptr;

@@ -307,7 +307,12 @@ int32_t aspen_node_open(const aspen_node_options_t* options, aspen_cq_t* queue, 
   auto opened = [state, in_place, raw = handle.get()](Result<NodeFacts> opened) {
     in_place->wait();
     // Cancelling an open closes the node, also one that has just come up.
-    if (state->cancel_requested()) opened = aspen::fail(Code::CANCELLED, "the open was cancelled");
+    // Its directory and its address are free only after that.
+    if (state->cancel_requested()) {
+      return raw->node->close([state](const Result<>& /*closed*/) {
+        state->complete(failed(Error(Code::CANCELLED, "the open was cancelled")));
+      });
+    }
     if (opened) {
       raw->facts = std::move(*opened);
       aspen::capi::enable_plugins(*raw);
