@@ -113,6 +113,23 @@ const twice = async (flow) => [await flow.wait('a'), await flow.wait('a')];
 const inTurn = async (flow) => [await flow.wait('a'), await flow.wait('b')];
 const byHand = (...makers) => new Promise((resolve) => makers.forEach((make) => make().then(resolve)));
 
+function deferred() {
+  if (Promise.withResolvers) return Promise.withResolvers();
+  let resolve;
+  return { promise: new Promise((given) => (resolve = given)), resolve };
+}
+
+const LISTENERS = {
+  'then': (make, resolve) => make().then(resolve),
+  'a callback': (make, resolve) => make().then((value) => resolve({ value })).catch(() => {}),
+  'a function': async (make, resolve) => resolve(await make()),
+};
+
+function fromOutside(listen, makers, { promise, resolve } = deferred()) {
+  for (const make of makers) listen(make, resolve);
+  return promise;
+}
+
 async function awaitsLate(flow) {
   const early = flow.wait('a');
   return [await flow.wait('b'), await early];
@@ -142,6 +159,20 @@ for (const [name, race] of Object.entries({
   'a wait in a hand-made race': (flow) => byHand(() => flow.wait('a'), () => flow.sleep(1)),
   'a function in a hand-made race': (flow) => byHand(() => inTurn(flow), () => flow.sleep(1)),
   'a nested function in a select': (flow) => flow.select({ lost: awaiting(() => inTurn(flow)), late: flow.sleep(1) }),
+  ...Object.fromEntries(Object.entries(LISTENERS).flatMap(([how, listen]) => [
+    [`a wait with a deferred and ${how}`, (flow) => fromOutside(listen, [() => flow.wait('a'), () => flow.sleep(1)])],
+    [`a function with a deferred and ${how}`, (flow) => fromOutside(listen, [() => flow.sleep(1), () => inTurn(flow)])],
+  ])),
+  'an all with a deferred': (flow) => fromOutside(LISTENERS.then, [() => LOSERS.all(flow), () => flow.sleep(1)]),
+  'a wait with an older deferred': async (flow) => {
+    const older = deferred();
+    await flow.sleep(1);
+    await fromOutside(LISTENERS.then, [() => flow.wait('a'), () => flow.sleep(1)], older);
+  },
+  'a wait with a deferred beside a pending one': (flow) => Promise.race([
+    deferred().promise,
+    fromOutside(LISTENERS.then, [() => flow.wait('a'), () => flow.sleep(1)]),
+  ]),
 })) {
   for (const [defaults, outcome] of [['0.3', /^taken$/], ['0.4', /has lost a race/]]) {
     test(`a signal that ${name} has taken gives ${outcome} with the defaults of ${defaults}`, async (t) => {
@@ -179,9 +210,51 @@ for (const [name, [program, expected]] of Object.entries({
     return seen;
   }, [[1, 2], 3]],
   'a kept nested loser': [keeping((flow) => awaiting(() => twice(flow))), [[1, 2], 3]],
+  'a kept nested loser that wins a later race': [async (flow) => {
+    const kept = awaiting(() => twice(flow));
+    await Promise.race([kept, flow.sleep(1)]);
+    await flow.wait('go');
+    return Promise.race([kept, flow.sleep(1)]);
+  }, [[1, 2], 3]],
   'a kept loser that awaits late': [keeping(awaitsLate), [[4, 1], 2]],
   'a kept loser of a hand-made race': [keeping((flow) => flow.wait('a'), (one, other) => byHand(() => one, () => other)), [1, 2]],
   'a hand-made wrapper': [keeping((flow) => byHand(() => twice(flow)), (_, timer) => timer), [[1, 2], 3]],
+  'a kept loser of a deferred': [keeping(twice, (one, other) => fromOutside(LISTENERS.then, [() => one, () => other])), [[1, 2], 3]],
+  'a wait beside a deferred': [async (flow) => {
+    fromOutside(LISTENERS.then, [() => flow.sleep(1)]);
+    return (await Promise.all([flow.wait('a'), flow.wait('a').then(Number), flow.sleep(20).then(() => flow.wait('go'))])).slice(0, 2);
+  }, [[1, 2], 3]],
+  'a branch for each of two deferreds': [async (flow) => {
+    const [slow, fast] = [deferred(), deferred()];
+    twice(flow).then(slow.resolve);
+    flow.sleep(1).then(fast.resolve);
+    await fast.promise;
+    await flow.wait('go');
+    return slow.promise;
+  }, [[1, 2], 3]],
+  'a background loop that resolves a deferred': [async (flow) => {
+    const [seen, first] = [[], deferred()];
+    (async () => {
+      while (seen.length < 2) first.resolve(seen.push(await flow.wait('a')));
+    })();
+    await Promise.all([first.promise, flow.wait('go')]);
+    return seen;
+  }, [[1, 2], 3]],
+  'a flag that is older than a deferred': [async (flow) => {
+    let seen;
+    flow.wait('a').then((value) => (seen = value));
+    await fromOutside(LISTENERS.then, [() => flow.sleep(1)]);
+    await flow.wait('go');
+    return seen;
+  }, [1, 2]],
+  'a flag beside a hand-made wrapper': [async (flow) => {
+    let seen;
+    const slept = byHand(() => flow.sleep(1));
+    flow.wait('a').then((value) => (seen = value));
+    await slept;
+    await flow.wait('go');
+    return seen;
+  }, [1, 2]],
   'a hand-made queue': [async (flow) => {
     let next;
     const first = new Promise((resolve) => flow.wait('go').then(() => resolve(void next())));

@@ -19,7 +19,8 @@ BUNDLE = [BIN / "esbuild", "tour.mjs", "--bundle", "--minify", "--platform=node"
 
 @pytest.mark.parametrize("runtime", RUNTIMES)
 @pytest.mark.parametrize(
-    "program", ["tour.mjs", "branches.cjs", "collection.cjs", "contexts.cjs", "realms.cjs", "second_load.cjs"]
+    "program",
+    ["tour.mjs", "branches.cjs", "collection.cjs", "contexts.cjs", "losers.cjs", "realms.cjs", "second_load.cjs"],
 )
 def test_program(here, runtime, program):
     assert here(*RUNTIMES[runtime], program) == "ok\n"
@@ -33,6 +34,10 @@ def test_every_exit_flushes(here, runtime):
 @pytest.mark.parametrize("runtime", ["node", "bun"])
 def test_a_rejection_after_a_workflow_ends_the_process(here, runtime):
     assert "of the host" in here(*RUNTIMES[runtime], "branches.cjs", "reject", status=1)
+
+
+def test_losers_without_call_stacks(here):
+    assert here("node", "losers.cjs", "frozen") == "ok\n"
 
 
 def test_two_installed_copies(here, project, tmp_path):

@@ -3,7 +3,7 @@
 
 const api = require('../generated/api_gen.js');
 const { isPromise } = require('../base/realm.js');
-const { followAwait, followCommand } = require('./workflow_interest.js');
+const { followAwait, followCommand, rejoin } = require('./workflow_interest.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Routine } from './workflow_routine.js' */
@@ -143,6 +143,7 @@ async function select(choices, routine) {
   const joined = entries.flatMap(([, choice]) => commands.get(choice) ?? []);
   entries.sort(([, one], [, other]) => promises.rank(one) - promises.rank(other));
   for (const command of joined) command.join();
+  for (const [, choice] of entries) rejoin(choice);
   try {
     const raced = promises.race(entries.map(([name, choice]) => (
       then.call(commands.has(choice) ? choice : Promise.resolve(choice), (value) => ({ name, value })))));

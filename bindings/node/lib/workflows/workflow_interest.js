@@ -59,7 +59,7 @@ class Interest {
 
   /** Takes back a join() that was for no waiter. */
   forget() {
-    if (--this.#waiters > 0 || this.isLeft || !this.#hasLost) return;
+    if (--this.#waiters > 0 || this.isLeft || this.done || !this.#hasLost) return;
     this.isLeft = true;
     this.leaveSources();
   }
@@ -137,6 +137,8 @@ function followPromise(promise, parent, onSettled) {
 
 /** @type {WeakMap<object, Listen>} */
 const exposed = new WeakMap();
+/** @type {WeakSet<object>} the losers that stay exposed after they settle */
+const lasting = new WeakSet();
 
 /** @extends {Promise<any>} */
 class Exposed extends Promise {
@@ -155,13 +157,25 @@ class Exposed extends Promise {
   }
 }
 
-/** @type {<T>(promise: Promise<T>, onSettled: Listen) => Promise<T>} makes an `await` of it call its `then` */
-function expose(promise, onSettled) {
+/**
+ * Makes an `await` of it call its `then`: until it settles, or also after that if it `hasLost`.
+ * @type {<T>(promise: Promise<T>, onSettled: Listen, hasLost?: boolean) => Promise<T>}
+ */
+function expose(promise, onSettled, hasLost = false) {
+  if (hasLost) lasting.add(promise);
   if (Object.getPrototypeOf(promise) !== Promise.prototype) return promise;
   exposed.set(promise, onSettled);
   // A subclass takes longer to adopt, and would lose a race against a promise that has settled later.
-  onSettled(promise, () => Reflect.setPrototypeOf(promise, Promise.prototype));
+  onSettled(promise, () => lasting.has(promise) || Reflect.setPrototypeOf(promise, Promise.prototype));
   return Object.setPrototypeOf(promise, Exposed.prototype);
 }
 
-module.exports = { Interest, expose, followAwait, followChain, followCommand, followPromise, interests, mayWait, onJob };
+/** @param {unknown} member of a new race or combination, which keeps its place if it has settled */
+function rejoin(member) {
+  const interest = interests.get(Object(member));
+  if (!interest?.done || !lasting.delete(Object(member))) return;
+  Reflect.setPrototypeOf(Object(member), Promise.prototype);
+  interest.join();
+}
+
+module.exports = { Interest, expose, followAwait, followChain, followCommand, followPromise, interests, mayWait, onJob, rejoin };

@@ -3,10 +3,16 @@
 // A promise's value goes to its listeners. Without any, it goes to its owner: the async function, executor or callback
 // under which it was made. A wait has lost if every such path ends at a race that has settled. Any `new Promise` may be one.
 //
+// A deferred is a promise whose executor starts nothing, as from `Promise.withResolvers`. Nothing shows who holds its
+// `resolve`. So a branch without listeners races for the newest deferred that was pending at its start, until it resolves one.
+//
 // The promise hook shows when a function or an executor begins, but not when it returns. The call stack shows that.
 'use strict';
 
+const { framesAbove, givesResolve, isChainedByHand, isCombining, isInside } = require('./workflow_frames.js');
+
 /** @import { Command } from './workflow_command.js' */
+/** @import { Frames } from './workflow_frames.js' */
 /** @import { Listen } from './workflow_interest.js' */
 /**
  * @typedef {object} Link a promise on a path
@@ -16,41 +22,43 @@
  * @property {number} [settledTurn]
  * @property {boolean} [isCall] whether a function or a constructor made it, and not a `then` or an `await`
  * @property {boolean} [isRace]
+ * @property {boolean} [isDeferred] until it is resolved
+ * @property {Link | undefined} [racesFor] a deferred
  * @property {Command[]} [takers] the lost waits that have taken a signal for it
  */
 
 /** @type {Promise<unknown> | undefined} the one whose job runs */
 let job;
-/** @type {{ promise: Promise<unknown>, frames: NodeJS.CallSite[] }[]} the calls of this job that may still run, innermost last */
+/** @type {{ promise: Promise<unknown>, frames: Frames }[]} the calls of this job that may still run, innermost last */
 const calls = [];
+/** @type {Promise<unknown> | undefined} that an `await` has just put around its operand; the next promise suspends the function */
+let wrapper;
+/** @type {WeakMap<object, Paths>} of each deferred */
+const makers = new WeakMap();
 
 /** @param {Promise<unknown>} promise */
 function enterJob(promise) {
   job = promise;
+  wrapper = undefined;
   calls.length = 0;
 }
 
-/** @type {(callee: Function) => NodeJS.CallSite[]} outermost first; none if Error is frozen */
-function framesAbove(callee) {
-  const { prepareStackTrace, stackTraceLimit } = Error;
-  /** @type {{ stack?: NodeJS.CallSite[] }} */
-  const holder = {};
-  Reflect.set(Error, 'prepareStackTrace', (/** @type {Error} */ _, /** @type {unknown} */ frames) => frames);
-  Reflect.set(Error, 'stackTraceLimit', Infinity);
-  try {
-    Error.captureStackTrace(holder, callee);
-    if (!Array.isArray(holder.stack)) return [];
-    return holder.stack.filter((frame) => !frame.isAsync() && !frame.getFileName()?.startsWith('node:')).reverse();
-  } finally {
-    Reflect.set(Error, 'prepareStackTrace', prepareStackTrace);
-    Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
-  }
+/** @param {Promise<unknown>} promise */
+function onResolved(promise) {
+  makers.get(promise)?.onResolved(promise);
 }
 
-/** @type {(frames: NodeJS.CallSite[], call: NodeJS.CallSite[]) => boolean} only the called function may have moved on */
-const isInside = (frames, call) => call.length <= frames.length && call.every((frame, depth) => (depth < call.length - 1
-  ? frame.getPosition() === frames[depth].getPosition()
-  : frame.getFunctionName() === frames[depth].getFunctionName()));
+/** @type {(link: Link) => Link | undefined} */
+function enclosingCall(link) {
+  let call = link.owner;
+  while (call && !call.isCall) call = call.owner;
+  return call;
+}
+
+/** @param {Frames} frames */
+function dropReturnedCalls(frames) {
+  while (calls.length > 0 && !isInside(frames, calls[calls.length - 1].frames)) calls.pop();
+}
 
 /** @type {(link: Link, owner: Link) => boolean} what a winner's callback starts, such as a queue's next task, has not raced */
 function hasLostIn(link, owner) {
@@ -65,6 +73,7 @@ function lostPaths(start) {
   const links = new Set([start]);
   for (const link of links) {
     if (link.listeners.size > 0) for (const listener of link.listeners) links.add(listener);
+    else if (link.racesFor?.settledTurn !== undefined) continue;
     else if (!link.owner) return undefined;
     else if (!hasLostIn(link, link.owner)) links.add(link.owner);
   }
@@ -73,10 +82,14 @@ function lostPaths(start) {
 
 /** The promises of one function or compensation. */
 class Paths {
+  /** Whether it has seen no call, for lack of the hook or of call stacks. */
+  isBlind = true;
   /** @type {WeakMap<object, Link>} by promise */
   #links = new WeakMap();
   /** @type {Set<Command>} the lost waits that have taken a signal, until a promise on their paths is awaited again */
   #takers = new Set();
+  /** @type {Link[]} the newest last; some are none any more */
+  #deferreds = [];
   #turn = 0;
   #onSettled;
 
@@ -87,16 +100,19 @@ class Paths {
 
   /** @type {(promise: Promise<unknown>, parent: Promise<unknown> | undefined, hook: Function) => void} `hook` is running */
   add(promise, parent, hook) {
-    const frames = parent && calls.length === 0 ? [] : framesAbove(hook);
-    const link = this.#link(promise, parent ? frames : frames.slice(0, -1));
+    const deferred = this.#newestDeferred();
+    const suspends = parent !== undefined && parent === wrapper;
+    const frames = suspends || (parent && calls.length === 0 && !deferred) ? [] : framesAbove(hook);
+    if (!suspends) dropReturnedCalls(parent || isCombining(frames.at(-1)) ? frames : frames.slice(0, -1));
+    const link = this.#link(promise);
     const source = parent && this.#links.get(parent);
-    const maker = frames.at(-1);
+    wrapper = parent && parent === calls.at(-1)?.promise ? promise : undefined;
+    if (suspends) calls.pop();
     if (source) this.#listen(link, source);
-    if (!parent && maker) {
-      link.isCall = true;
-      link.isRace = maker.isConstructor();
-      calls.push({ promise, frames });
-    }
+    // `Promise.all` and the like also make a promise for each member that is no plain one.
+    if (!parent && frames.length > (calls.at(-1)?.frames.length ?? 0)) this.#enterCall(promise, link, frames);
+    const isBranch = deferred?.isDeferred && (link.isCall || isChainedByHand(frames));
+    if (isBranch && !enclosingCall(link)?.isRace) link.racesFor = deferred;
     this.#onSettled(promise, () => {
       link.settledTurn = this.#turn;
       source?.listeners.delete(link);
@@ -105,13 +121,33 @@ class Paths {
 
   /** @param {Command} wait */
   addWait(wait) {
-    this.#link(wait.handle, calls.length === 0 ? [] : framesAbove(this.addWait));
+    if (calls.length > 0) dropReturnedCalls(framesAbove(this.addWait));
+    this.#link(wait.handle);
   }
 
-  /** @param {Promise<unknown>} promise */
-  markRace(promise) {
+  /**
+   * The running branch has won, and what it has received is seen.
+   * @param {Promise<unknown>} promise a deferred
+   */
+  onResolved(promise) {
+    const deferred = this.#links.get(promise);
+    if (deferred) deferred.isDeferred = false;
+    const links = new Set([job && this.#links.get(job)]);
+    for (const link of links) {
+      if (!link) continue;
+      for (const next of link.listeners.size > 0 ? link.listeners : [link.owner]) links.add(next);
+      if (!link.racesFor || link.listeners.size > 0) continue;
+      link.racesFor = undefined;
+      this.#acquit(link);
+    }
+  }
+
+  /** @type {(promise: Promise<unknown>, isRace: boolean) => void} when `Promise.all` or the like has returned it */
+  onCombined(promise, isRace) {
+    const depth = calls.findLastIndex((call) => call.promise === promise);
+    if (depth >= 0) calls.length = depth;
     const link = this.#links.get(promise);
-    if (link) link.isRace = true;
+    if (link) link.isRace = isRace;
   }
 
   /** @param {Command | undefined} command the one whose value it delivers */
@@ -137,11 +173,30 @@ class Paths {
     return lostPaths(this.#links.get(wait.handle));
   }
 
-  /** @type {(promise: Promise<unknown>, frames: NodeJS.CallSite[]) => Link} */
-  #link(promise, frames) {
-    while (calls.length > 0 && !isInside(frames, calls[calls.length - 1].frames)) calls.pop();
+  #newestDeferred() {
+    while (this.#deferreds.at(-1)?.isDeferred === false) this.#deferreds.pop();
+    return this.#deferreds.at(-1);
+  }
+
+  /** @type {(promise: Promise<unknown>, link: Link, frames: Frames) => void} */
+  #enterCall(promise, link, frames) {
+    this.isBlind = false;
+    calls.push({ promise, frames });
+    link.isCall = true;
+    if (!givesResolve(frames[frames.length - 1])) return;
+    link.isRace = link.isDeferred = true;
+    this.#deferreds.push(link);
+    makers.set(promise, this);
+  }
+
+  /** @type {(promise: Promise<unknown>) => Link} */
+  #link(promise) {
     const running = calls.at(-1)?.promise ?? job;
     const owner = running && this.#links.get(running);
+    if (running && owner?.isDeferred) {
+      owner.isDeferred = false;
+      makers.delete(running);
+    }
     // Otherwise each `await` of a loop would lengthen the path.
     while (owner?.owner?.settledTurn !== undefined && !owner.owner.isRace) owner.owner = owner.owner.owner;
     const link = { owner, listeners: new Set(), madeTurn: this.#turn };
@@ -151,12 +206,15 @@ class Paths {
 
   /** @type {(link: Link, source: Link) => void} */
   #listen(link, source) {
-    let call = link.owner;
-    while (call && !call.isCall) call = call.owner;
-    if (call === source) return;  // an async function is also the parent of what it awaits
+    if (enclosingCall(link) === source) return;  // an async function is also the parent of what it awaits
     source.listeners.add(link);
-    if (source.takers && !lostPaths(link)) for (const wait of source.takers.splice(0)) this.#takers.delete(wait);
+    if (source.takers && !lostPaths(link)) this.#acquit(source);
+  }
+
+  /** @param {Link} link */
+  #acquit(link) {
+    for (const wait of link.takers?.splice(0) ?? []) this.#takers.delete(wait);
   }
 }
 
-module.exports = { Paths, enterJob };
+module.exports = { Paths, enterJob, onResolved };

@@ -7,8 +7,8 @@
 const { promiseHooks } = require('node:v8');
 const { handlers } = require('../jobs/job_attempt.js');
 const { combine, withdrawLosers } = require('./workflow_command.js');
-const { followChain, followPromise, onJob } = require('./workflow_interest.js');
-const { enterJob } = require('./workflow_paths.js');
+const { followChain, followPromise, onJob, rejoin } = require('./workflow_interest.js');
+const { enterJob, onResolved } = require('./workflow_paths.js');
 const { Rejections } = require('./workflow_rejections.js');
 const { hasBaseClass } = require('../base/realm.js');
 
@@ -67,6 +67,7 @@ const standIns = Object.fromEntries(Object.keys(plain).map((name) => [name, stan
 function* noting(given, seen) {
   for (const one of given) {
     seen.push(one);
+    rejoin(one);
     yield one;
   }
 }
@@ -116,7 +117,7 @@ class PromiseWatch {
     this.#open = true;
     if (watches++ > 0) return;
     try {
-      removeHook = promiseHooks.createHook({ init: onInit, before: onBefore });
+      removeHook = promiseHooks.createHook({ init: onInit, before: onBefore, settled: onResolved });
     } catch {
       rejections ??= new Rejections(() => watches > 0);
     }

@@ -2,10 +2,11 @@
 //
 // A wait behind `then`, `catch`, `finally`, `Promise.all` and the like is known, and can be withdrawn. So is one that a
 // racing async function awaits itself. Any other loser stays open, and the run pauses at the next wait of its name. `Paths`
-// finds those. No path leads to a promise that is resolved from outside its executor, so a loser is also suspected if
-// it settles in a signal's turn, or is pending while two waits share a name.
+// finds those, or else `Descent`. No path leads to a promise that is resolved from outside its executor, so a loser is
+// also suspected if it settles in a signal's turn, or is pending while two waits share a name.
 'use strict';
 
+const { Descent } = require('./workflow_descent.js');
 const { Interest, expose, followPromise, interests, mayWait } = require('./workflow_interest.js');
 const { Paths } = require('./workflow_paths.js');
 
@@ -26,13 +27,17 @@ class Races {
   #fresh = new Map();
   /** @type {string | undefined} of the signal that began this turn */
   #signal;
+  #descent = new Descent();
+  #open;
   #onSettled;
 
   /**
    * @param {boolean} isDeep whether no loser may take a signal
+   * @param {Set<Command>} open the routine's
    * @param {Listen} onSettled
    */
-  constructor(isDeep, onSettled) {
+  constructor(isDeep, open, onSettled) {
+    this.#open = open;
     this.isDeep = isDeep;
     this.paths = new Paths(onSettled);
     this.#onSettled = onSettled;
@@ -64,10 +69,11 @@ class Races {
     const whole = new Interest(sources);
     interests.set(combined, whole);
     members.forEach((member, index) => this.#watch(promises[index], member));
-    if (isRace) this.paths.markRace(combined);
+    this.paths.onCombined(combined, isRace);
     this.#onSettled(combined, () => {
       if (isRace && !whole.isLeft) whole.leaveSources();
       whole.settle();
+      if (isRace && this.paths.isBlind) this.#onUnseenLoss(promises, members);
     });
     if (sources.some((source) => !source.done && mayWait(source))) this.expose(combined);
   }
@@ -75,6 +81,13 @@ class Races {
   /** @type {<T>(promise: Promise<T>) => Promise<T>} lets the loss of a function that awaits it reach its waits */
   expose(promise) {
     return this.isDeep ? expose(promise, this.#onSettled) : promise;
+  }
+
+  /** @type {(promises: Promise<unknown>[], members: Interest[]) => void} */
+  #onUnseenLoss(promises, members) {
+    const losers = members.filter(({ isLeft, isOpaque, done }) => isLeft && isOpaque && !done);
+    this.#descent.onLoss(losers, this.#open);
+    for (const loser of losers) expose(promises[members.indexOf(loser)], this.#onSettled, true);
   }
 
   /** @param {Promise<unknown>} promise a member that the hook has not seen */
@@ -103,37 +116,39 @@ class Races {
     return this.#left.flatMap(({ wait }) => (wait && !wait.done ? wait : []));
   }
 
-  /** @type {(wait: Command, place: string) => void} */
-  onWait(wait, place) {
-    if (!this.isDeep) return;
-    this.#fresh.set(wait, place);
-    this.paths.addWait(wait);
+  /** @type {(command: Command, place: string) => void} */
+  onCommand(command, place) {
+    this.#descent.add(command);
+    if (!this.isDeep || command.signal === undefined) return;
+    this.#fresh.set(command, place);
+    this.paths.addWait(command);
   }
 
-  /** @param {Command | undefined} command the one whose value it delivers */
-  onTurn(command) {
-    this.paths.onTurn(command);
-    this.#signal = command?.signal;
-    if (command?.signal === undefined) return;
+  /** @type {(command: Command, hasValue: boolean) => void} for the one whose outcome it delivers */
+  onTurn(command, hasValue) {
+    this.paths.onTurn(hasValue ? command : undefined);
+    this.#descent.onTurn(command, hasValue);
+    this.#signal = hasValue ? command.signal : undefined;
+    if (this.#signal === undefined) return;
     this.#suspects = new Set(this.#left.filter(({ isOpaque }) => isOpaque));
   }
 
   /**
    * Why the run has to pause, now that the function is blocked.
-   * @type {(open: Set<Command>) => string | undefined}
+   * @type {() => string | undefined}
    */
-  problem(open) {
+  problem() {
     this.#signal = undefined;
     if (this.#fresh.size === 0) return undefined;
     const fresh = this.#fresh;
     this.#fresh = new Map();
     const hasOrphan = this.#left.some((loser) => loser.isFunction || loser.isOpaque);
-    const older = [...open].filter((one) => !fresh.has(one));
+    const older = [...this.#open].filter((one) => !fresh.has(one));
     for (const [wait, place] of fresh) {
       const { signal = '' } = wait;
       const rivals = older.filter((one) => one.signal === signal);
       const isSuspect = this.#takers.get(signal)?.isLeft || (hasOrphan && rivals.length > 0);
-      if (!isSuspect && !this.paths.followsLoser(wait, rivals)) continue;
+      if (!isSuspect && !this.paths.followsLoser(wait, rivals) && !this.#descent.followsLoser(wait)) continue;
       return `the wait for the signal ${signal} at ${place} follows one inside a function or a promise that has lost a race, `
         + 'and that takes a signal unseen; race the waits themselves, or use flow.select';
     }

@@ -43,7 +43,7 @@ class Routine {
    * @param {boolean} isDeep whether no wait that has lost a race may take a signal
    */
   constructor(promises, unwinds, isDeep) {
-    this.races = new Races(isDeep, listen);
+    this.races = new Races(isDeep, this.open, listen);
     this.promises = promises;
     this.#unwinds = unwinds;
   }

@@ -142,10 +142,8 @@ class WorkflowRun {
     try {
       const request = build();
       const place = callerOf(method);
-      if (request.kind === api.JOBS_COMMAND_WAIT) {
-        command.signal = request.name;
-        routine.races.onWait(command, place);
-      }
+      if (request.kind === api.JOBS_COMMAND_WAIT) command.signal = request.name;
+      routine.races.onCommand(command, place);
       number = this.#issue(routine, request, place);
       if (number === 0n) {
         routine.refuse(command);
@@ -272,7 +270,7 @@ class WorkflowRun {
   #blocked() {
     const { open, races } = this.#routine;
     this.#waiting = open.size > 0;
-    const problem = races.problem(open);
+    const problem = races.problem();
     if (problem) api.jobsWorkerChange(this.#handling.handle, this.#handling.token, 0n, api.JOBS_CHANGE_PAUSE, problem);
   }
 
@@ -373,7 +371,7 @@ class WorkflowRun {
     this.#issued.delete(action.command);
     if (command.routine !== this.#routine) return;
     if (request.kind === api.JOBS_COMMAND_VERSION && outcome.value === false) this.#oldVersions.push(issued);
-    command.routine.races.onTurn(outcome.failed ? undefined : command);
+    command.routine.races.onTurn(command, !outcome.failed);
     await this.#turn(() => (outcome.failed ? command.fail(outcome.value) : command.succeed(outcome.value)));
   }
 
