@@ -29,6 +29,7 @@ LARGE = {
     "explorer_long": "",
     "full_disk": "one_of_them",
     "lab_long": "",
+    "layer_ci_projects_long_test": "static_site",
     "layer_ci_pushes_long_test": "",
     "layer_deploy_sequences_long_test": "",
     "layer_dns_random_zone_long_test": "",
@@ -50,7 +51,14 @@ LARGE = {
     "test_wasmtime_releases": "",
 }
 # Likewise for tables, of which the check runs so many cases. The commit chooses them.
-TABLES = {"test_bursts": 6, "test_lasting_faults": 8, "test_random_workflows": 2, "test_without_udp": 4}
+TABLES = {
+    "test_bursts": 6,
+    "test_lasting_faults": 8,
+    "test_random_backups": 2,
+    "test_random_failures": 2,
+    "test_random_workflows": 2,
+    "test_without_udp": 4,
+}
 
 
 def build(preset: str, targets: str) -> tuple[str, ...]:
