@@ -83,8 +83,8 @@ rt::Task<Result<>> JobLoad::check_result(rt::Cx& cx, Visit at, size_t index) {
   Sent& sent = sent_[index];
   const Result<jobs::Value> result = co_await jobs_at(at).result(cx, sent.id);
   if (at.dead()) co_return Result<>();
-  if (!result && (cx.cancelled() ||
-                  (result.error().code != code::REMOTE_ERROR && result.error().code != Code::CANCELLED)))
+  if (!result && result.error().code != code::REMOTE_ERROR &&
+      (cx.cancelled() || result.error().code != Code::CANCELLED))
     co_return std::unexpected(result.error());
   ASPEN_CO_TRY(const jobs::Info info, co_await jobs_at(at).info(cx, sent.id));
   if (at.dead()) co_return Result<>();
