@@ -183,6 +183,11 @@ rt::Task<Result<OpenPipe>> Members::open(rt::Cx& cx, NodeId node, Request reques
 rt::Task<Result<Bytes>> Members::read(rt::Cx& cx, NodeId node, Request request) {
   const auto* whole = std::get_if<Read>(&request);
   const size_t bytes = whole != nullptr ? whole->length : std::get<ReadShard>(request).length;
+  // The reader tries again, and another holder that was busy may answer then. The redial has more patience.
+  if (shunned(node)) {
+    ASPEN_CO_TRY(const bool reached, co_await reach(cx, node, kRedialPause));
+    if (!reached) co_return fail(Code::UNAVAILABLE, "node {} is unreachable", node.short_string());
+  }
   rt::Window& window = bytes > limits::kSmallMessageBytes ? large_reads_ : asks_;
   ASPEN_CO_TRY(const auto permit, co_await window.enter(cx, bytes));
   ASPEN_CO_TRY(const OpenPipe pipe, co_await open(cx, node, std::move(request)));
