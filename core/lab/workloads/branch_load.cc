@@ -112,9 +112,11 @@ class BranchLoad::Attempt {
   }
 
   void join_thread(const jobs::Action& action) {
-    if (action.kind == jobs::ActionKind::skipped) return;
-    if (action.kind != jobs::ActionKind::value) return end(fail(Code::IO, "a step failed"), action.command);
-    if (action.data != effect_of(action.command).label) violate("branches", "a thread got " + action.data);
+    if (action.kind == jobs::ActionKind::value) {
+      if (action.data != effect_of(action.command).label) violate("branches", "a thread got " + action.data);
+    } else if (action.kind != jobs::ActionKind::skipped) {
+      return end(fail(Code::IO, "a step failed"), action.command);
+    }
     if (++joined_ == run_.threads) run_program();
   }
 
