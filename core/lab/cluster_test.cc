@@ -294,6 +294,39 @@ TEST(Cluster, ASnapshotGoesOnAfterACrashOfItsReceiver) {
   EXPECT_TRUE(cluster.settle());
 }
 
+// The member has ten small chunks when the leader makes another copy of the same state, in fewer chunks.
+TEST(Cluster, ASnapshotRestartsWhenTheSendersCopyIsShorter) {
+  World world({.seed = 5});
+  Cluster cluster(world, {.members = 3, .log_entries_max = 20});
+  ASSERT_TRUE(cluster.form());
+  ASSERT_TRUE(world.run_until([&] { return cluster.leader() != nullptr; }, kLimit));
+  Machine& machine = cluster.member(cluster.leader() == &cluster.member(0) ? 1 : 0);
+  cut_off(world, cluster, machine);
+  // One client only: a client on the isolated member would write during the transfer.
+  cluster.add_clients(1, [](uint64_t client) { return writer_script(client, 300); }, {.operations_max = 80});
+  world.run_for(kConnectionsEnd);
+
+  static size_t written;
+  static bool replaced;
+  written = 0;
+  replaced = false;
+  buggify_hook = [](const char* site) {
+    if (replaced) return false;
+    std::string_view name = site;
+    if (name == "kv-restore-synced") ++written;
+    if (name == "raft-snapshot-copy-dropped") return replaced = written >= 10;
+    return name == "node-snapshot-cut-short" || name == "node-snapshot-buffer-small" ||
+           name == "kv-snapshot-chunks-small";
+  };
+  world.network().heal();
+  ASSERT_TRUE(world.run_until([&] { return written > 0; }, kLimit));
+  const raft::Index index = cluster.leader()->replica()->machine().applied();
+  ASSERT_TRUE(world.run_until([&] { return replaced; }, kLimit));
+  ASSERT_TRUE(world.run_until([&] { return machine.replica()->machine().restored().has_value(); }, kLimit));
+  EXPECT_EQ(machine.replica()->machine().restored()->index, index) << "a later snapshot restarts anyway";
+  EXPECT_TRUE(cluster.settle());
+}
+
 // Replaces what the machine holds by what it would hold had all entries been empty.
 void forget_all(kv::StateMachine& machine) {
   auto empty = kv::StateMachine::open(store::open_memory());

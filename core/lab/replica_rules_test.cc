@@ -1,8 +1,10 @@
 // Each rule of the life cycle of replicas, against each kind. scripts/mutants.txt has a bug for each.
+#include "core/base/buggify.h"
 #include "core/base/log.h"
 #include "core/lab/test_replicas.h"
 #include "core/modules/blob/blobs.h"
 #include "core/modules/daemon/daemons.h"
+#include "core/modules/stores/limits.h"
 #include "core/store/reserve.h"
 
 namespace aspen::lab {
@@ -283,6 +285,33 @@ TEST_P(StoreReplicas, DamageThatABackupMeetsIsReportedAtOnce) {
   });
   EXPECT_THAT(text_of(backed_up), HasSubstr("CORRUPT"));
   EXPECT_THAT(problems(), HasSubstr("no intact copy"));
+}
+
+TEST_P(StoreReplicas, DamageThatTheUpkeepMeetsIsReportedAtOnce) {
+  place({1});
+  ASSERT_TRUE(settles_on({1})) << problems();
+  // A replica scrubs when it starts, and then not for kScrubPause.
+  stop(1);
+  const TimeNs next_scrub = world.now() + stores::kScrubPause;
+  start(1);
+  ASSERT_TRUE(settles_on({1})) << problems();
+  world.run_for(kSecond);
+  damage(1);
+  // Only range reads, such as the upkeep's, meet the damage. Other periodic reads would stop the replica.
+  static Machine* machine;
+  machine = &cluster.member(1);
+  machine->disk().trace = [](auto...) { machine->disk().set_faults({.damage_found = 0}); };
+  buggify_hook = [](const char* site) {
+    if (std::string_view(site) == "kv-range-one-entry" && machine->host()->executor().current_task != nullptr)
+      machine->disk().set_faults({.damage_found = 1});
+    return false;
+  };
+  world.run_for(2 * kSecond);
+  buggify_hook = nullptr;
+  machine->disk().trace = nullptr;
+  EXPECT_EQ(leader(), 1);
+  EXPECT_THAT(problems(), HasSubstr("no intact copy"));
+  EXPECT_LT(world.now(), next_scrub);
 }
 
 TEST_P(ReplicaRules, AReplicaGoesOnlyWhereItFits) {

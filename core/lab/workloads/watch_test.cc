@@ -6,6 +6,8 @@
 #include "core/kv/limits.h"
 #include "core/kv_service/watch_client.h"
 #include "core/lab/cluster.h"
+#include "core/lab/world/network_test_world.h"
+#include "core/modules/list.h"
 
 namespace aspen::lab {
 namespace {
@@ -197,6 +199,43 @@ TEST_F(WatchTest, EndsWithTheNode) {
   client().stop();
   ASSERT_TRUE(world_.run_until([&] { return client().state() == Machine::State::off; }, kLimit));
   ASSERT_TRUE(told.error);
+}
+
+// With an even number of members, two steps for each refusal would never reach half of them.
+TEST(RefusedWatch, AsksEachMemberInTurn) {
+  network_test::World world(network_test::Transport::simulated);
+  std::vector<int> asked;
+  const std::array machines{world.machine(1), world.machine(2), world.machine(3)};
+  for (const int i : {0, 1, 2}) {
+    const auto refuse = [&asked, i](net::Stream& stream) {
+      asked.push_back(i);
+      stream.on_frame([&stream](Bytes) { stream.reset(Code::OVERLOADED, "too many watches"); });
+    };
+    auto& subprotocols = machines[i]->node.options.subprotocols;
+    subprotocols.push_back({.id = node::kStore, .on_stream = [](net::Stream&) {}});
+    subprotocols.push_back({.id = node::kWatch, .on_stream = refuse});
+    world.open(*machines[i], i + 1);
+  }
+  network_test::Machine& client = *machines[0];
+  node::Router router(client.host.executor(), client.node.id(), module::schema());
+  router.attach(client.node.endpoint.get(), nullptr);
+  for (const int i : {1, 2}) {
+    client.host.deliver([&] { client.node.connect(machines[i]->node); });
+    ASSERT_TRUE(world.until([&] { return client.node.sees(machines[i]->node); }));
+    router.learn(machines[i]->node.id(), machines[i]->node.address);
+  }
+
+  node::WatchClient watches(router, client.node.id(), kv::Keyspace::user, [] { return Result<>(); });
+  rt::Region region(client.host.executor());
+  const auto open = [&](rt::Cx& cx) -> rt::Task<Result<>> {
+    ASPEN_CO_CHECK(co_await watches.open(cx, {.first_revision = 1}));
+    co_return Result<>();
+  };
+  client.host.deliver([&] { region.spawn("test", open, client.host.executor().now() + kSecond); });
+  world.pass(2 * kSecond);
+  asked.resize(4);
+  EXPECT_THAT(asked, testing::ElementsAre(1, 2, 1, 2));
+  client.node.endpoint.reset();  // its streams refer to the router
 }
 
 }  // namespace
