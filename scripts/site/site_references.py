@@ -103,7 +103,8 @@ def node(output: Path, tools: Path) -> None:
     entries = {"aspen": exports.pop(".")["require"]["types"]}
     entries |= {f"aspen/{name[2:]}": each["types"] for name, each in exports.items() if isinstance(each, dict)}
     (tools / "aspen").mkdir(exist_ok=True)
-    for name, path in entries.items():
+    for name, types in entries.items():
+        path = types if isinstance(types, str) else types["require"]
         (tools / f"{name}.ts").write_text(f"export * from '{ROOT / path.replace('.d.ts', '.js')}';\n")
     files = [f"{name}.ts" for name in entries]
     options = {"strict": True, "module": "nodenext", "lib": ["esnext"], "skipLibCheck": True}
