@@ -11,6 +11,7 @@
 #include <chrono>
 #include <cstring>
 #include <deque>
+#include <fstream>
 #include <map>
 #include <nlohmann/json.hpp>
 
@@ -31,6 +32,16 @@ struct Child {
   Clock::time_point started;
   bool stuck = false;  // and was ended for it
 };
+
+// The time that it has waited for a processor does not count, because the soak has the lowest priority.
+bool is_overdue(const Child& child) {
+  const DurationNs excess =
+      std::chrono::nanoseconds(Clock::now() - child.started).count() - run_wall_max(child.options);
+  if (excess <= 0) return false;
+  DurationNs running = 0, runnable = 0;
+  std::ifstream(fmt::format("/proc/{}/schedstat", child.pid)) >> running >> runnable;
+  return excess > runnable;
+}
 
 void print_line(LogLevel, std::string_view line, void*) {
   fmt::print(stderr, "{}\n", line);
@@ -184,7 +195,7 @@ Result<> run_all(size_t jobs, const std::function<std::optional<RunOptions>()>& 
     ::poll(fds.data(), fds.size(), 1000);
     for (size_t i = children.size(); i-- > 0;) {
       Child& child = children[i];
-      if (std::chrono::nanoseconds(Clock::now() - child.started).count() > run_wall_max(child.options)) {
+      if (is_overdue(child)) {
         child.stuck = true;
         ::kill(child.pid, SIGKILL);
       }
