@@ -2,7 +2,6 @@
 
 #include "core/base/mutant.h"
 #include "core/base/reason.h"
-#include "core/module/peer_table.h"
 #include "core/module/tasks.h"
 #include "core/net/limits.h"
 #include "core/rt/timeout.h"

@@ -6,6 +6,7 @@
 #include <set>
 #include <span>
 
+#include "core/module/peer_table.h"
 #include "core/module/pipe.h"
 #include "core/modules/blob/domains.h"
 #include "core/modules/blob/protocol.h"
