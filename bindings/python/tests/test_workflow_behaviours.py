@@ -421,3 +421,16 @@ def test_a_value_that_is_too_large_fails_the_job_at_once(embedded):
     with pytest.raises(aspen.RemoteError, match="at most 1048576"):
         run(embedded, lambda _, flow: flow.step("large", lambda: calls.append(1) or bytes(2**20 + 1)), attempts_max=3)
     assert calls == [1]
+
+
+def test_a_branch_that_raised_is_logged_while_the_run_waits_unless_its_failure_is_recorded(host, caplog):
+    def function(_, flow):
+        flow.spawn(lambda own: own.step("down", refuse, policy=ONCE))
+        flow.spawn(lambda own: own.wait("never", timeout=0))
+        flow.spawn(lambda own: own.wait("bad name"))
+        flow.wait("go")
+
+    with host.jobs.workflow("branches", function, strict=True):
+        wait_parked(host.jobs.submit("branches"), ("signal", "go"))
+    logged = {record.exc_info[0] for record in caplog.records if "a branch of job" in record.getMessage()}
+    assert logged == {aspen.InvalidArgument}

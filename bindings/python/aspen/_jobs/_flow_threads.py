@@ -17,10 +17,10 @@ from .. import _native
 from .._base import _run
 from .._base._callables import Bridge, require_run
 from .._base._pool import Pool, start_patiently
-from ..errors import LimitExceeded
+from ..errors import Cancelled, DeadlineExceeded, LimitExceeded, RemoteError
 from ._flow_base import FlowBase
 from ._flow_commands import Action, Command, Outcome
-from ._flow_steps import Step, StepAttempt, running_step, timed_thread
+from ._flow_steps import Step, StepAttempt, StepError, running_step, timed_thread
 from ._job_attempt import Suspended
 
 BRANCHES_MAX = 1000  # that have not ended; likewise the threads of their steps
@@ -270,12 +270,20 @@ class Threads:
                 outcome = self.run(partial(copy_context().run, self._compensate, action))
         finally:
             self._close()
+        self._log_failed_branches(has_ended=bool(outcome.order))
         if not outcome.order:
             raise Suspended
-        for branch in self._failed:
-            if not branch.is_observed:
-                _log.error("a branch of job %s failed, and nothing awaited it", self._flow.id, exc_info=branch.error)
         return outcome.result()
+
+    def _log_failed_branches(self, has_ended: bool) -> None:
+        """A suspended function may still await a branch. Its history shows recorded failures, but no others."""
+        for branch in self._failed:
+            if branch.is_observed:
+                continue
+            if has_ended:
+                _log.error("a branch of job %s failed, and nothing awaited it", self._flow.id, exc_info=branch.error)
+            elif not isinstance(branch.error, StepError | RemoteError | DeadlineExceeded | Cancelled):
+                _log.warning("a branch of job %s failed, and is not awaited yet", self._flow.id, exc_info=branch.error)
 
     def _close(self) -> None:
         self._commands.fenced = True
