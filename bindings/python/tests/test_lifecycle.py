@@ -288,10 +288,10 @@ WRITER = """
     import aspen, signal, sys, time
     mode, directory = sys.argv[1:]
     node = aspen.open(directory)
-    print("ready", flush=True)
     started = time.monotonic()
     try:
         if mode == "blocking":
+            print("ready", flush=True)
             while time.monotonic() - started < 60:
                 node.kv.put("k", "v")
         else:
@@ -299,6 +299,7 @@ WRITER = """
             from aspen import aio
             async def main():
                 async with await aio.open(directory + "2") as other:
+                    print("ready", flush=True)
                     while time.monotonic() - started < 60:
                         await asyncio.gather(*(other.kv.put(f"k{i}", "v") for i in range(50)))
             asyncio.run(main())
