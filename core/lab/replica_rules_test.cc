@@ -45,6 +45,34 @@ TEST_P(ReplicaRules, HealthReadinessAndAStopWaitForLag) {
   EXPECT_EQ(read(), written);
 }
 
+TEST_P(ReplicaRules, AStalledMemberDoesNotReportItsOwnReplicaAsAway) {
+  constexpr DurationNs kPatience = 100 * kMillisecond;
+  place({0, 1, 2, 3});
+  ASSERT_TRUE(settles_on({0, 1, 2, 3})) << problems();
+  place({0});
+  ASSERT_TRUE(settles_on({0})) << problems();
+  int reports = 0;
+  for (int stall_at = 0; stall_at < 60; ++stall_at) {
+    std::optional<Result<module::Shortfalls>> found;
+    visit(world, cluster, cluster.member(0), Random(1), kNever, "census",
+          [&](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
+            found = co_await operations::module_at<copies::Copies>(at).check(cx, kPatience);
+            co_return Result<>();
+          });
+    int steps = 0;
+    eventually([&] { return steps++ >= stall_at; });
+    cluster.member(0).host()->pause();
+    world.run_for(3 * kPatience / 2);
+    cluster.member(0).host()->resume();
+    ASSERT_TRUE(eventually([&] { return found.has_value(); }));
+    reports += found->has_value() ? 1 : 0;
+    for (const module::Shortfall& one : found->value_or(module::Shortfalls()))
+      EXPECT_EQ(one.lacking.count, 0) << stall_at << ": " << one.lacking.named.at(0).detail;
+    world.run_for(kSecond);
+  }
+  EXPECT_GT(reports, 0);
+}
+
 // A rolling update stops the next member as soon as the last one is ready.
 class Replacements : public ReplicaRules {
  protected:

@@ -361,9 +361,8 @@ class ManyStores(Cluster):
             (f"backup {self.dir}/copy", 280, "^s255 "),
         ):
             with self.subTest(line.split()[0]):
-                self.assertLessEqual(
-                    len(self.expect(line, 0, *patterns).splitlines()), lines_max
-                )
+                text = self.expect(line, 0, *patterns)
+                self.assertLessEqual(len(text.splitlines()), lines_max, text)
 
 
 if __name__ == "__main__":

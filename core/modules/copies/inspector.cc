@@ -136,6 +136,12 @@ rt::Task<Result<Survey>> Inspector::take_survey(rt::Cx& cx, raft::Config members
   for (auto& [node, reply] : replies) {
     Result<Holdings> holdings = expect<Holdings>(std::move(reply));
     if (!holdings && holdings.error().code == Code::UNSUPPORTED) survey.census->outdated.insert(node);
+    // This member is not away because its own answer is late. Only the scan of its blobs takes time.
+    if (!holdings && holdings.error().code == Code::UNAVAILABLE && node == context_.identity.id() &&
+        !ASPEN_MUTANT("copies-census-misses-its-taker")) {
+      survey.census->add(node, replicas::parts_of(hosting_.groups()), own_faults());
+      survey.inspections.push_back({.kind = "blob", .unchecked = true});
+    }
     if (!holdings) continue;
     survey.census->add(node, std::move(holdings->parts),
                        holdings->faults.value_or(std::vector<replicas::Fault>()));
