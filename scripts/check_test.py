@@ -117,6 +117,16 @@ class CheckTest(Repository):
         self.call("check", "--explain", "a/a1", "the disk was full")
         self.call("check", "--status")
 
+    def test_a_failed_part_that_a_fix_divides_runs_as_its_pieces(self):
+        (self.work / "b1").write_text("false")
+        self.call("check", "HEAD", status=1)
+        self.ran()
+        path = "scripts/checks/stages.py"
+        divided = 'STAGES[1] = Stage("b", 1, LAB, lambda *_: map(cheap, ["b1/x", "b1/y", "b2"]))\n'
+        self.commit(path, (self.root / path).read_text() + divided)
+        self.call("check", "HEAD", "--after-fix", status=1)
+        self.assertEqual(self.ran(), ["a1", "a2", "b1/x", "b1/y"])
+
     def test_a_cause_does_not_pass_a_part(self):
         (self.work / "a1").write_text("false")
         self.call("check", "HEAD", status=1)

@@ -151,7 +151,8 @@ def tsan(tree: Path, _: int) -> Iterator[Part]:
 
 
 def long_tests(tree: Path, seed: int) -> Iterator[Part]:
-    yield Part("repeats", "scripts/test --full python live commands go node docs cpp")
+    for step in "live", "python", "commands", "docs", "cpp", "go", "node":
+        yield Part(f"repeats/{step}", f"scripts/test --full {step}")
     yield Part("released", f"{PYTEST} -m long cross_lang_tests/released/test_generated.py")
     for name, command in long_ctests(tree).items():
         if LARGE.get(name) != "" and not name.endswith("_in_store"):
