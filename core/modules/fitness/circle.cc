@@ -46,6 +46,14 @@ void Circle::read_own_clock() {
   stepped_ = true;
 }
 
+void Circle::follow_skip(DurationNs time) {
+  own_offset_ += time;
+  if (std::optional<DurationNs>& held = ground_.journal.standing().clock_offset) *held += time;
+  for (auto& [node, peer] : peers_) {
+    for (DurationNs& offset : peer.offsets) offset += time;
+  }
+}
+
 void Circle::send(const NodeId& to, bool wants_reply) {
   net::Connection* connection = endpoint_.find_open(to);
   if (connection == nullptr || connection->liveness() != net::Liveness::answering ||

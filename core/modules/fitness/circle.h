@@ -27,6 +27,8 @@ class Circle {
 
   void tick();
   void round();
+  // A simulation has moved all wall clocks at once, so no member's clock has become wrong.
+  void follow_skip(DurationNs time);
   void greet(const NodeId& peer);
   // False unless the sender is of this circle.
   bool receive(const NodeId& from, const Beat& beat);

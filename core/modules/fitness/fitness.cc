@@ -39,6 +39,11 @@ std::vector<net::Subprotocol> Fitness::subprotocols() {
 Result<> Fitness::attach(net::Endpoint* endpoint, const std::string& /*address*/,
                          const std::vector<crypto::TicketPeer>& /*ticket_peers*/) {
   endpoint_ = endpoint;
+  const auto follow_skip = [this](DurationNs time) {
+    if (stopped_) return;
+    for (auto& [number, circle] : circles_) circle.follow_skip(time);
+  };
+  skips_ = rt::idle_wait(context_.executor, "clock", [](DurationNs) { return kNever; }, follow_skip);
   if (!node_.is_member()) return {};
   timer_.arm(context_.executor.now());
   // An open that fails stops no module.

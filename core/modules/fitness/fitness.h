@@ -7,6 +7,7 @@
 #include "core/module/exchange.h"
 #include "core/modules/fitness/circle.h"
 #include "core/modules/fitness/commit_hints.h"
+#include "core/rt/idle_time.h"
 
 namespace aspen::module {
 class Host;
@@ -55,6 +56,7 @@ class Fitness final : public module::Module {
   module::Host& node_;
   net::Endpoint* endpoint_ = nullptr;
   std::map<uint64_t, Circle> circles_;
+  rt::IdleWait skips_;
   std::optional<CommitHints> hints_;
   bool stopped_ = false;
   bool disk_wanted_ = false;

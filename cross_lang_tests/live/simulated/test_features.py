@@ -120,6 +120,14 @@ async def test_a_workflow_sleeps_for_30_days(simulation):
     assert (datetime.datetime.now(datetime.UTC) - began[2]).days == 30
 
 
+async def test_the_cluster_s_time_follows_a_short_skip_at_once(simulation):
+    client = await simulation.connect()
+    for _ in range(3):
+        await asyncio.sleep(25)
+        job = await client.jobs.submit("unserved", None)
+        assert (await job.info()).submitted.timestamp() == pytest.approx(time.time(), abs=0.2)
+
+
 async def test_skipped_time_keeps_locks_expires_leases_and_fires_timers(simulation):
     await simulation.start(app)
     client = await simulation.connect()
