@@ -47,7 +47,7 @@ class FrozenTree:
         """Takes build/OWNER until the process ends. Its build is kept from one commit to the next."""
         self.commit, self._owner = commit, owner
         self.path, self._logs = ROOT / "build" / owner / "tree", ROOT / "build" / owner / "logs" / commit
-        self._built: dict[str, Outcome] = {}
+        self._built: dict[tuple[str, ...], Outcome] = {}
         self._building = threading.Lock()
         self._logs.mkdir(parents=True, exist_ok=True)
         try:
@@ -63,15 +63,15 @@ class FrozenTree:
         print(f"{self._owner}: {text}\n", end="", flush=True)
 
     def build(self, commands: tuple[str, ...]) -> Outcome:
-        """Runs those that have not run in this process, up to the first that fails."""
+        """Runs those that have not run after the same commands in this process, up to the first that fails."""
         cpu_s = 0.0
         with self._building:
-            for command in commands:
-                if command not in self._built:
+            for count, command in enumerate(commands, 1):
+                if (steps := commands[:count]) not in self._built:
                     self.say(command)
-                    self._built[command] = self._execute(Part(str(len(self._built)), command), "builds")
-                    cpu_s += self._built[command].cpu_s
-                if (outcome := self._built[command]).verdict == "failed":
+                    self._built[steps] = self._execute(Part(str(len(self._built)), command), "builds")
+                    cpu_s += self._built[steps].cpu_s
+                if (outcome := self._built[steps]).verdict == "failed":
                     self.say(f"a build has failed; see {outcome.log}")
                     return outcome
         return Outcome("passed", 0, 0, cpu_s, self._logs)
