@@ -48,7 +48,7 @@ def test_a_batch_does_not_revive_a_blob_without_a_pin(embedded):
     assert embedded.kv.batch().delete("row").unpin(digest).apply().succeeded
 
 
-def test_a_blob_that_a_backup_left_out_cannot_be_pinned(tmp_path):
+def test_a_blob_without_a_pin_can_be_pinned_right_after_a_restore(tmp_path):
     with aspen.open(tmp_path / "old") as old:
         digest = old.blobs.put(b"released")
         old.blobs.unpin(digest)
@@ -56,9 +56,7 @@ def test_a_blob_that_a_backup_left_out_cannot_be_pinned(tmp_path):
         old.blobs.unpin(digest, "again")
         old.backup(tmp_path / "backup")
     with aspen.open(tmp_path / "new", restore_from=tmp_path / "backup") as new:
-        with pytest.raises(aspen.NotFound):
-            new.blobs.pin(digest)
-        assert new.blobs.put(b"released") == digest
+        assert new.blobs.pin(digest, "restored").pins == ["restored"]
         assert new.blobs.get(digest) == b"released"
 
 

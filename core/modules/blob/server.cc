@@ -284,7 +284,9 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const SetPin& re
     // Without a pin, it may have lost its copies in a restore or with a member.
     std::set<NodeId> members{parts_.self()};
     for (const crypto::TicketPeer& member : parts_.context.peers.members()) members.insert(member.node);
+    // A restored copy is here before the catalog lists it.
     const bool held =
+        parts_.files.has(entry.digest) ||
         std::ranges::any_of(members, [&](const NodeId& node) { return entry.holders.contains(node); }) ||
         (entry.coding && entry.coding->count(members) >= entry.coding->code.data);
     if (!held && entry.location.empty() && entry.object.empty() && !entry.pinned(parts_.wall_now()))
