@@ -55,10 +55,11 @@ TEST_F(DriverTest, RarePathsLoseNothing) {
   EXPECT_GT(answers.ok, 300u);
   for (const Error& error : answers.errors) EXPECT_EQ(error.code, Code::OVERLOADED) << error.to_string();
   EXPECT_TRUE(run_until([&] { return same_everywhere(); }));
-  buggify_hook = nullptr;
   EXPECT_GT(asked.load(), 1000u);
   put("at last");
   EXPECT_TRUE(run_until([&] { return same_everywhere(); }));
+  for (const PeerId id : {1, 2, 3}) close(member(id));  // their threads read the hook
+  buggify_hook = nullptr;
 }
 
 // The member that was cut off does not know it, and must not answer from what it has.
