@@ -11,6 +11,7 @@ namespace {
 
 constexpr uint32_t kFlowRowsPerScan = 500;
 constexpr uint32_t kChildrenPerScan = 16;
+constexpr DurationNs kUnawaitedSignalDelay = 60 * kSecond;  // signals that come early share one replay
 
 Outcome attempt_is_over(const std::string& job) {
   return {Error(code::FENCED, fmt::format("this attempt of job {} is over", job))};
@@ -55,9 +56,13 @@ Result<> Board::post(JobRow& job, const std::string& mailbox, Mail mail) {
   ASPEN_CHECK(store_flow(job, flow));
   if (!run) return flow.awaited == mailbox ? enqueue(job, 0) : Result<>();
   if (job.status == Status::running) object_.signal(key(Table::flow, sortable(job.id)));
-  const bool wakes =
-      job.status == Status::delayed && run->parked_attempt == job.attempt && run->parked.awaits(mailbox);
-  return wakes ? enqueue(job, 0) : Result<>();
+  if (job.status != Status::delayed || run->parked_attempt != job.attempt) return {};
+  if (run->parked.awaits(mailbox)) return enqueue(job, 0);
+  // Code that was deployed since the run parked may wait for this signal. Only a replay can tell.
+  const bool is_signal = !mailbox.starts_with(child_mailbox(""));
+  if (!is_signal || flow.diverged || !ends_runs() || ASPEN_MUTANT("run-ignores-new-signal")) return {};
+  const WallNs replay_at = object_.now() + kUnawaitedSignalDelay;
+  return replay_at < job.not_before ? enqueue(job, replay_at) : Result<>();
 }
 
 Result<std::vector<kv::KeyRecord>> Board::first_mail(const JobRow& job, const std::string& mailbox) {

@@ -172,6 +172,27 @@ TEST_F(RunsTest, AParkedRunWakesForItsMailOrDeadlineAndNotPastUnseenMail) {
   EXPECT_EQ(status(), Status::ready);
 }
 
+TEST_F(RunsTest, UnawaitedSignalsWakeAParkedRunAMinuteAfterTheFirst) {
+  take();
+  advance(0, {Change()});
+  suspend(Parked{.mailboxes = {"go"}});
+  run(Signal{1, "other"});
+  machine_.advance(59 * kSecond);
+  run(Signal{1, "other"});
+  EXPECT_EQ(status(), Status::delayed);
+  machine_.advance(kSecond);
+  EXPECT_EQ(status(), Status::ready);
+}
+
+TEST_F(RunsTest, UnawaitedSignalsDoNotPostponeADeadline) {
+  take();
+  advance(0, {Change()});
+  suspend(Parked{.until = machine_.now + kSecond});
+  run(Signal{1, "other"});
+  machine_.advance(kSecond);
+  EXPECT_EQ(status(), Status::ready);
+}
+
 TEST_F(RunsTest, NothingOfARunOutlastsItsRetention) {
   take();
   advance(0, {{{.kind = EntryKind::call}, OpenCall{"a/b", "1"}},
