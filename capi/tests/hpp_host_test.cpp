@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include <atomic>
 #include <filesystem>
 
 // NOLINTBEGIN: as Qt and X11 define them
@@ -51,17 +52,25 @@ TEST(HppHost, WithoutThreadsAServerIsRefusedAndARunningOneAnswers) {
   std::filesystem::remove_all(dir);
 }
 
-void exit_in_a_handler() {
+void exit_in_a_handler(bool before_the_wait) {
   alarm(60);
+  static std::atomic<bool> destroyed = false;
+  const auto after_the_server = [] {
+    destroyed = true;
+    usleep(200000);  // lets the main thread reach wait()
+  };
+  ASSERT_EQ(atexit(after_the_server), 0);
   const auto pool = aspen::detail::Pool::for_server();
   static aspen::Server server([] { pause(); }, [] {}, pool);
   pool->post(1, [](const std::stop_token&) { exit(7); });
+  while (before_the_wait && !destroyed) usleep(1000);
   server.wait();
 }
 
 TEST(HppHost, AHandlerOfAStaticServerExits) {
   GTEST_FLAG_SET(death_test_style, "threadsafe");
-  EXPECT_EXIT(exit_in_a_handler(), testing::ExitedWithCode(7), "");
+  EXPECT_EXIT(exit_in_a_handler(false), testing::ExitedWithCode(7), "");
+  EXPECT_EXIT(exit_in_a_handler(true), testing::ExitedWithCode(7), "");
 }
 
 }  // namespace

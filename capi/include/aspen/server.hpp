@@ -272,7 +272,16 @@ class [[nodiscard("destroying a Server stops it; keep it in a variable")]] Serve
   Server(std::function<void()> run, std::function<void()> close, std::shared_ptr<detail::Pool> pool = {}) {
     const auto receiver = std::make_shared<detail::Receiver>(std::move(close), std::move(pool));
     receiver->start(std::move(run));
-    receiver_.reset(receiver.get());
+    receiver_ = receiver.get();
+  }
+  Server(Server&& other) noexcept : receiver_(std::exchange(other.receiver_, nullptr)) {}
+  Server& operator=(Server&& other) noexcept {
+    Server replaced(std::move(other));
+    std::swap(receiver_, replaced.receiver_);
+    return *this;
+  }
+  ~Server() {
+    if (receiver_ != nullptr) receiver_->destroy();
   }
 
   // Takes no more work; running handlers continue. Idempotent, and safe from any thread.
@@ -281,11 +290,8 @@ class [[nodiscard("destroying a Server stops it; keep it in a variable")]] Serve
   void wait() { receiver_->wait(); }
 
  private:
-  struct Destroy {
-    void operator()(detail::Receiver* receiver) const { receiver->destroy(); }
-  };
-
-  std::unique_ptr<detail::Receiver, Destroy> receiver_;
+  // Not a unique_ptr, whose destructor clears it: a handler may call exit() while main() is entering wait().
+  detail::Receiver* receiver_ = nullptr;
 };
 
 namespace detail {
