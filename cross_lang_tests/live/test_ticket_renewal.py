@@ -15,8 +15,9 @@ from operator_support import PATH, ROOT, run, until
 def test_the_drill_of_the_manual_for_a_leaked_ticket(tmp_path: Path) -> None:
     page = (ROOT / "docs/operating/revocation.md").read_text()
     script, output = re.findall(r"```(?:sh|text)\n(.*?)```", page, re.DOTALL)
-    command = ["timeout", "--signal=KILL", "180", "bash", "-euo", "pipefail", "-c", script]
-    assert subprocess.check_output(command, cwd=tmp_path, env={"PATH": PATH}, text=True) == output
+    command = ["timeout", "--signal=KILL", "180", "bash", "-euxo", "pipefail", "-c", script]
+    done = subprocess.run(command, cwd=tmp_path, env={"PATH": PATH}, text=True, stdout=subprocess.PIPE, check=False)
+    assert (done.returncode, done.stdout) == (0, output), "".join(log.read_text() for log in tmp_path.glob("*.log"))
 
 
 def test_a_program_outlives_its_first_ticket(cluster: Cluster, tmp_path: Path) -> None:
