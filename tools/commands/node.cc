@@ -220,6 +220,7 @@ Result<> serve(const Node& node, const NodeArguments& arguments, std::string mem
     }
     if (members == members_of(*status)) continue;
     const Result<std::string> ticket = node_ticket(node, queue, signals);
+    if (!ticket && ticket.error().code == ASPEN_CANCELLED) break;  // it has consumed the signal
     const Result<> written =
         ticket ? save_ticket(arguments, *ticket) : Result<>(std::unexpected(ticket.error()));
     if (written) members = members_of(*status);

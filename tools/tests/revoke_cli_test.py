@@ -53,6 +53,22 @@ class Revoke(Case):
         self.assert_revoked(lost)
         self.assertEqual(aspen("status", ticket=kept).returncode, 0)
 
+    def test_sigterm_ends_a_member_that_is_replacing_its_ticket_file(self):
+        lost = self.create("--prefix", "a")
+        file = self.dir / "ticket"
+        file.unlink()
+        os.mkfifo(file)  # holds the member at the point where it reads the old ticket
+        self.admin("ticket", "revoke", lost)
+        with file.open("w") as pipe:
+            file.unlink()
+            # On one core and without preemption, the signal is more often seen before the engine has made the ticket.
+            for thread in map(int, os.listdir(f"/proc/{self.founder.process.pid}/task")):
+                os.sched_setaffinity(thread, {min(os.sched_getaffinity(0))})
+                os.sched_setscheduler(thread, os.SCHED_BATCH, os.sched_param(0))
+            self.founder.process.terminate()
+            pipe.write(lost)
+        self.assertEqual(self.founder.process.wait(SECONDS_MAX), 0)
+
     def test_remove_revokes_the_ticket_once_no_member_needs_it(self):
         shared = self.create("--role", "member")
         b, c = (self.start(name, "--join", shared).facts["node_id"] for name in "bc")
