@@ -9,5 +9,6 @@ endif()
 set(ASPEN_MANYLINUX ON)
 set(CMAKE_C_COMPILER ${checkout}/packaging/manylinux/clang)
 set(CMAKE_CXX_COMPILER ${checkout}/packaging/manylinux/clang++)
+add_link_options(-Wl,--icf=safe)  # merges identical functions whose addresses are not compared
 set(sysroot_triplet x86_64-linux-gnu)
 include(${CMAKE_CURRENT_LIST_DIR}/sysroot.cmake)
