@@ -5,7 +5,7 @@ import os
 from conftest import ROOT
 
 NO_COMPILER = "if command -v cc c++ gcc clang; then exit 1; fi"
-INSTALL_DEB = "apt-get install -y /dist/aspen_*.deb"
+INSTALL_DEB = "apt-get install -y --no-install-recommends /dist/aspen_*.deb"
 
 
 def test_sizes():
