@@ -240,8 +240,15 @@ rt::Task<Result<std::vector<Batch>>> Storage::read_log(rt::Cx& cx, uint64_t firs
     }
     // At the page's revision, because the owner may have truncated the log since.
     const uint64_t as_of = revision != 0 ? revision : page.revision;
-    if (!with_headers.empty())
-      ASPEN_CO_CHECK(co_await read_headers(cx, batches, std::move(with_headers), as_of));
+    if (with_headers.empty()) continue;
+    const Result<> attached = co_await read_headers(cx, batches, std::move(with_headers), as_of);
+    if (attached) break;
+    if (attached.error().code != Code::COMPACTED || revision != 0 ||
+        ASPEN_MUTANT("daemon-log-meets-compaction"))
+      co_return std::unexpected(attached.error());
+    batches.clear();
+    encoded.clear();
+    range.start = key(Area::daemon_input, {first});
   }
   co_return batches;
 }

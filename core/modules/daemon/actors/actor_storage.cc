@@ -97,7 +97,13 @@ rt::Task<Result<StoredActor>> read_actor(rt::Cx& cx, module::SystemStore& store,
   const Bytes key = actor_key(actor);
   StoredActor stored{.row = {.kind = actor.kind}};
   for (kv::RangeRequest range{.start = key, .end = key + '\1'}; range.start < range.end;) {
-    ASPEN_CO_TRY(const kv::RangeReply page, co_await store.range(cx, range));
+    Result<kv::RangeReply> read = co_await store.range(cx, range);
+    if (!read && read.error().code == Code::COMPACTED && range.revision != 0) {
+      stored = {.row = {.kind = actor.kind}};
+      range = {.start = key, .end = key + '\1'};
+      continue;
+    }
+    ASPEN_CO_TRY(const kv::RangeReply page, std::move(read));
     range.start = page.more ? page.continuation : range.end;
     if (range.revision == 0) range.revision = page.revision;
     for (const kv::KeyRecord& entry : page.entries) {
