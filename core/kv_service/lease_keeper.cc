@@ -154,8 +154,14 @@ void LeaseKeeper::confirmed(Waiting waiting) {
     ttls.push_back(kept == KeepAlive::done ? clock_.ttl(id) : 0);
   }
   if (waits) return waiting_.push_back(std::move(waiting));
-  puts_->keep_alive(std::move(waiting.ids), std::move(ttls), waiting.arrived + offset_,
-                    std::move(waiting.done));
+  auto answer = [&host = host_,
+                 done = std::move(waiting.done)](Result<std::vector<DurationNs>> kept) mutable {
+    // find() also gives nothing if its read fails, which ends the reign.
+    const bool may_be_unread = kept && std::ranges::count(*kept, 0) > 0 && !host.reign();
+    if (may_be_unread && !ASPEN_MUTANT("node-lease-unread-is-gone")) kept = std::unexpected(not_leading());
+    done(std::move(kept));
+  };
+  puts_->keep_alive(std::move(waiting.ids), std::move(ttls), waiting.arrived + offset_, std::move(answer));
 }
 
 void LeaseKeeper::answer_waiting() {
@@ -174,6 +180,7 @@ Result<DurationNs> LeaseKeeper::remaining(kv::LeaseId id, TimeNs now) {
   std::optional<DurationNs> left = clock_.remaining(id, now);
   if (left) return *left;
   const std::optional<kv::Lease> of_put = host_.find(id);
+  if (!host_.reign()) return std::unexpected(not_leading());
   if (!of_put) return fail(Code::NOT_FOUND, "there is no lease {}", id);
   return std::clamp<DurationNs>(of_put->ends - offset_ - clock_.arrival(now), 0, of_put->ttl);
 }

@@ -11,7 +11,10 @@ namespace {
 using Ids = std::vector<kv::LeaseId>;
 
 struct FakeHost final : LeaseHost {
-  std::optional<kv::Lease> find(kv::LeaseId) const override { return {}; }
+  std::optional<kv::Lease> find(kv::LeaseId) const override {
+    if (unreadable) term.reset();
+    return {};
+  }
   kv::DueLeases due_put_leases(kv::LeaseEnd, DurationNs) const override { return {}; }
   std::optional<raft::Term> reign() const override { return term; }
   raft::Index applied() const override { return done; }
@@ -23,7 +26,8 @@ struct FakeHost final : LeaseHost {
   bool may_checkpoint() override { return false; }
   void checkpoint(kv::LeaseCheckpoint, Proposed) override { FAIL(); }
 
-  std::optional<raft::Term> term = 5;
+  mutable std::optional<raft::Term> term = 5;
+  bool unreadable = false;
   raft::Index last = 10;
   raft::Index done = 10;
   std::vector<kv::LeaseClock::Lease> known;
@@ -96,6 +100,15 @@ TEST_F(LeaseKeeperTest, AKeepAliveCountsFromItsArrivalOnceConfirmed) {
   EXPECT_EQ(*answer, "1000 0");
   EXPECT_EQ(keeper_.remaining(1, now_).value_or(0), 850 * kMillisecond);
   EXPECT_EQ(keeper_.remaining(9, now_).error().code, Code::NOT_FOUND);
+}
+
+TEST_F(LeaseKeeperTest, ALeaseThatCannotBeReadIsNotCalledGone) {
+  host_.unreadable = true;
+  auto answer = keep_alive({9});
+  confirm();
+  EXPECT_EQ(*answer, "NOT_LEADER");
+  host_.term = 6;
+  EXPECT_EQ(keeper_.remaining(9, now_).error().code, Code::NOT_LEADER);
 }
 
 TEST_F(LeaseKeeperTest, SkippedTimeAgesOnlyLeasesThatNobodyRenews) {
