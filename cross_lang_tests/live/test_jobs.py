@@ -2,7 +2,9 @@
 
 import itertools
 import re
+import signal
 import subprocess
+import threading
 import time
 
 import aspen
@@ -141,3 +143,19 @@ def test_ticks_and_membership_changes_get_one_job_across_a_failover(node, cluste
     node.jobs.unschedule("tick")
     ticks = [info.tick for info in node.jobs.list("tick")]
     assert {(later - earlier).total_seconds() for earlier, later in itertools.pairwise(ticks)} == {0.1}
+
+
+def test_a_worker_starts_through_an_outage_that_outlasts_its_lease(cluster, node):
+    def signal_members(number):
+        for member in cluster.nodes:
+            member.process.send_signal(number)
+
+    with node.jobs.worker("before-outage", lambda _: None, lease=1):  # the next worker shares this lease
+        resume = threading.Timer(2, signal_members, [signal.SIGCONT])
+        signal_members(signal.SIGSTOP)
+        resume.start()
+        try:
+            with node.jobs.worker("in-outage", lambda number: number + 1, lease=1):
+                assert node.jobs.submit("in-outage", 6).result(timeout=60) == 7
+        finally:
+            resume.join()

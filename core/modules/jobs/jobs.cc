@@ -344,7 +344,13 @@ rt::Task<Result<uint64_t>> Jobs::work(rt::Cx& cx, std::string kind, WorkerOption
   auto worker = std::make_shared<Worker>(
       Worker::Services{context_, client_, blobs_, state_->counters, options_.actors, options_.tickets},
       std::move(line), std::move(kind), std::move(options));
-  ASPEN_CO_CHECK(co_await worker->open(cx));
+  // An outage can outlast the lease. The worker holds nothing yet, so it takes another.
+  Result<> opened = co_await worker->open(cx);
+  while (!opened && opened.error().code == code::FENCED) {
+    ASPEN_CO_CHECK(co_await cx.sleep(kRetryPause));
+    opened = co_await worker->open(cx);
+  }
+  ASPEN_CO_CHECK(opened);
   const uint64_t id = ++state_->last_worker;
   auto task = context_.background.spawn("job worker", [this, id, worker](rt::Cx& own) -> rt::Task<Result<>> {
     const Result<> ended = co_await worker->run(own);
