@@ -1,5 +1,6 @@
 """Jobs on a real cluster: workers in three languages that die, a leader that dies, and permissions."""
 
+import contextlib
 import itertools
 import re
 import signal
@@ -145,17 +146,29 @@ def test_ticks_and_membership_changes_get_one_job_across_a_failover(node, cluste
     assert {(later - earlier).total_seconds() for earlier, later in itertools.pairwise(ticks)} == {0.1}
 
 
-def test_a_worker_starts_through_an_outage_that_outlasts_its_lease(cluster, node):
+@contextlib.contextmanager
+def outage(cluster, seconds):
     def signal_members(number):
         for member in cluster.nodes:
             member.process.send_signal(number)
 
+    resume = threading.Timer(seconds, signal_members, [signal.SIGCONT])
+    signal_members(signal.SIGSTOP)
+    resume.start()
+    try:
+        yield
+    finally:
+        resume.join()
+
+
+def test_a_worker_starts_through_an_outage_that_outlasts_its_lease(cluster, node):
     with node.jobs.worker("before-outage", lambda _: None, lease=1):  # the next worker shares this lease
-        resume = threading.Timer(2, signal_members, [signal.SIGCONT])
-        signal_members(signal.SIGSTOP)
-        resume.start()
-        try:
-            with node.jobs.worker("in-outage", lambda number: number + 1, lease=1):
-                assert node.jobs.submit("in-outage", 6).result(timeout=60) == 7
-        finally:
-            resume.join()
+        with outage(cluster, 2), node.jobs.worker("in-outage", lambda number: number + 1, lease=1):
+            assert node.jobs.submit("in-outage", 6).result(timeout=60) == 7
+
+
+def test_an_endpoint_registers_through_an_outage_that_outlasts_its_lease(cluster, node):
+    node.registry.register("before-outage", "a:1", ttl=1)
+    with outage(cluster, 2):
+        node.registry.register("in-outage", "a:2", ttl=1, timeout=60)
+    until(lambda: node.registry.lookup("in-outage"))

@@ -146,7 +146,8 @@ rt::Task<Result<>> Registry::keep(rt::Cx& cx, Entry* entry) {
     const Result<> listed = co_await announce(cx, entry);
     ASPEN_CO_CHECK(cx.checkpoint());
     const std::string address = entry->listing.endpoint.address;
-    entry->outcome = listed;
+    // After an outage that has outlasted the lease, the caller waits for the next attempt.
+    if (listed || listed.error().code != code::FENCED || entry->hold) entry->outcome = listed;
     entry->answered.notify_all();
     if (listed) {
       entry->listing.replace = false;
