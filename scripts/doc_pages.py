@@ -1,4 +1,4 @@
-"""Finds the examples and the broken links of a Markdown page."""
+"""Finds the examples, the broken links and the broken tables of a Markdown page."""
 
 import os
 import re
@@ -69,3 +69,11 @@ def broken_links(page: Path) -> Iterator[str]:
         target = page.parent / path if path else page
         if not target.exists() or (anchor and target.suffix == ".md" and anchor not in anchors(target)):
             yield link
+
+
+def broken_tables(page: Path) -> Iterator[str]:
+    """The first row of each table that has no header, or rows of different lengths."""
+    for table in re.findall(r"(?:^\|.*\n)+", prose(page), re.MULTILINE):
+        rows = table.replace("\\|", "").splitlines()
+        if len(rows) < 2 or "---" not in rows[1] or len({row.count("|") for row in rows}) > 1:
+            yield rows[0]

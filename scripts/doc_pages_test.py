@@ -4,7 +4,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from doc_pages import broken_links, missing_devices, missing_line, snippets
+from doc_pages import broken_links, broken_tables, missing_devices, missing_line, snippets
 from doc_tutorial import follow
 
 class PagesTest(unittest.TestCase):
@@ -32,6 +32,12 @@ class PagesTest(unittest.TestCase):
             page = Path(folder, "a.md")
             page.write_text("# C and C++\n[a](a.md#c-and-c) [b](#go) [`c`](b.md) [d](https://example.org) `e[0](f)`")
             self.assertEqual(list(broken_links(page)), ["#go", "b.md"])
+
+    def test_tables_without_a_header_or_with_a_short_row(self):
+        with tempfile.TemporaryDirectory() as folder:
+            page = Path(folder, "a.md")
+            page.write_text("| a |\n|---|\n| \\| |\n\n| b |\n| c |\n\n| d | e |\n|---|---|\n| f |\n")
+            self.assertEqual(list(broken_tables(page)), ["| b |", "| d | e |"])
 
     def test_a_tutorial_fails_unless_each_step_does_what_it_says(self):
         start = "```python\n# f\na\n```\n```diff\n# f\n-a\n+b\n```\n"
