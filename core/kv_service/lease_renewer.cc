@@ -1,6 +1,7 @@
 #include "core/kv_service/lease_renewer.h"
 
 #include "core/base/log.h"
+#include "core/base/loss.h"
 #include "core/rt/idle_time.h"
 
 namespace aspen::node {
@@ -39,6 +40,10 @@ void LeaseRenewer::end(kv::LeaseId id, const Result<>& how) {
 
 void LeaseRenewer::end_overdue() {
   for (kv::LeaseId id : plan_.take_ended(executor_.env().now())) {
+    report_loss(
+        "lease {} was not renewed in time, so its renewal has stopped and its keys will be deleted; "
+        "grant a new lease and write them again",
+        id);
     end(id,
         fail(Code::DEADLINE_EXCEEDED, "lease {} could not be renewed in its time: it may have run out", id));
   }
