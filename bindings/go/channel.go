@@ -123,10 +123,21 @@ func (n *Node) PublishReport(
 
 // Flush returns when the subscribers' nodes have everything that this node published before. It skips a dead node,
 // unless its subscription is reliable. It returns ErrUnavailable for that one, and for a live node that is out of reach.
-func (n *Node) Flush(ctx context.Context) error { return apiChannelFlush(ctx, n, false) }
+func (n *Node) Flush(ctx context.Context) error { return apiChannelFlush(ctx, n, false, "") }
 
 // FlushHandled is Flush that also waits until reliable queue groups have acknowledged the messages.
-func (n *Node) FlushHandled(ctx context.Context) error { return apiChannelFlush(ctx, n, true) }
+func (n *Node) FlushHandled(ctx context.Context) error { return apiChannelFlush(ctx, n, true, "") }
+
+// FlushOptions are optional in FlushWith.
+type FlushOptions struct {
+	Handled     bool   // as FlushHandled
+	EmptyGroups string // with Handled, for a queue group whose last subscriber has just closed: "wait" or "skip"
+}
+
+// FlushWith is Flush with options.
+func (n *Node) FlushWith(ctx context.Context, options FlushOptions) error {
+	return apiChannelFlush(ctx, n, options.Handled, options.EmptyGroups)
+}
 
 // SubscribeOptions are optional in Subscribe and Consume.
 type SubscribeOptions struct {

@@ -266,12 +266,14 @@ func apiChannelPublishMany(ctx context.Context, node *Node, channel string, mess
 }
 
 // apiChannelFlush completes when the subscribers' nodes have everything that this node published before.
-func apiChannelFlush(ctx context.Context, node *Node, handled bool) error {
+func apiChannelFlush(ctx context.Context, node *Node, handled bool, emptyGroups string) error {
 	var in apiInputs
 	defer in.release(node)
 	cHandled := apiFlag(handled)
+	cEmptyGroups := in.optionalText("emptyGroups", emptyGroups)
 	options := C.aspen_flush_options_t{struct_size: C.sizeof_aspen_flush_options_t, timeout_ns: timeout(ctx)}
 	options.handled = cHandled
+	options.empty_groups = cEmptyGroups
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_channel_flush(node.pointer, &options, queue, tag, op)
 	})

@@ -20,6 +20,7 @@ type releaseDefaults struct {
 	store           string
 	forward         string
 	failedMessages  string
+	emptyGroups     string
 	changedResend   string
 	covers          string
 	inheritLifetime bool
@@ -29,9 +30,9 @@ type releaseDefaults struct {
 const unstatedRelease = "0.3"
 
 var defaultsByRelease = map[string]releaseDefaults{
-	"0.2": {false, "names", "none", "compensate", "raise", "warn", "fields", "json", "unwind", "local", "0", "same_kind", "default", "members", "drop", "skip", "keys", false, false},
-	"0.3": {false, "all", "none", "compensate", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "keys", false, false},
-	"0.4": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "refuse", "unchanged", true, true},
+	"0.2": {false, "names", "none", "compensate", "raise", "warn", "fields", "json", "unwind", "local", "0", "same_kind", "default", "members", "drop", "skip", "skip", "keys", false, false},
+	"0.3": {false, "all", "none", "compensate", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "skip", "keys", false, false},
+	"0.4": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true},
 }
 
 var optionValues = map[string][]string{
@@ -49,6 +50,7 @@ var optionValues = map[string][]string{
 	"store":           {"default", "environment"},
 	"forward":         {"none", "members", "all"},
 	"failed_messages": {"drop", "retry"},
+	"empty_groups":    {"skip", "wait"},
 	"changed_resend":  {"skip", "refuse"},
 	"covers":          {"keys", "unchanged"},
 }

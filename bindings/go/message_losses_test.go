@@ -3,7 +3,9 @@ package aspen
 import (
 	"context"
 	"errors"
+	"io"
 	"testing"
+	"time"
 )
 
 func TestAppRetriesAMessageByItsRelease(t *testing.T) {
@@ -31,6 +33,19 @@ func TestNackRepeatsAMessageAndGiveUpDropsIt(t *testing.T) {
 	wantEqual(t, must(subscription.Next(ctx)).Kind, MessageRedelivered)
 	wantEqual(t, subscription.GiveUp(ctx), nil)
 	wantCode(t, node.FlushHandled(ctx), ErrUnavailable)
+}
+
+func TestFlushCanWaitForAnEmptyGroup(t *testing.T) {
+	ctx, node := background(t), embedded(t)
+	wantEqual(t, node.Publish(ctx, "other", nil), nil)
+	subscription := must(node.Subscribe(ctx, "a", SubscribeOptions{Group: "g", Delivery: DeliveryReliable}))
+	wantEqual(t, subscription.Drain(ctx), nil)
+	wantEqual(t, errorOf(subscription.Next(ctx)), io.EOF)
+	wantEqual(t, node.Publish(ctx, "a", nil), nil)
+	wantEqual(t, node.FlushWith(ctx, FlushOptions{Handled: true, EmptyGroups: "skip"}), nil)
+	brief, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+	defer cancel()
+	wantCode(t, node.FlushWith(brief, FlushOptions{Handled: true, EmptyGroups: "wait"}), ErrDeadlineExceeded)
 }
 
 func TestNewDataUnderAnOldNumberCanBeRefused(t *testing.T) {

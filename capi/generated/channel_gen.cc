@@ -237,7 +237,9 @@ int32_t aspen_channel_flush(aspen_node_t* node, const aspen_flush_options_t* opt
                             uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "channel_flush", .essential = true}, node, queue, tag, op);
   const auto given = in.options(options);
-  return in.submit(&aspen::channel::Channels::flush_with, std::tuple{given.handled != 0}, capi::Plain{});
+  return in.submit(&aspen::channel::Channels::flush_with,
+                   std::tuple{given.handled != 0, in.optional_text("empty_groups", given.empty_groups)},
+                   capi::Plain{});
 }
 
 int32_t aspen_channel_subscribe(aspen_node_t* node, const char* pattern,

@@ -2329,8 +2329,10 @@ ASPEN_API int32_t aspen_channel_publish_many(aspen_node_t* node, const char* cha
 
 typedef struct aspen_flush_options {
   uint32_t struct_size;
-  int64_t timeout_ns; /* 0: the default */
-  uint8_t handled;    /* also wait until reliable queue groups have acknowledged */
+  int64_t timeout_ns;       /* 0: the default */
+  uint8_t handled;          /* also wait until reliable queue groups have acknowledged */
+  const char* empty_groups; /* with `handled`, for a group whose last subscriber has just closed: wait or
+                               skip; empty: as the defaults say */
 } aspen_flush_options_t;
 ASPEN_API void aspen_flush_options_init(aspen_flush_options_t* options, size_t struct_size);
 

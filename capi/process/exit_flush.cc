@@ -44,7 +44,9 @@ std::future<void> begin_flush(NodeHandle& handle, const char* what, node::Node::
 }
 
 void flush_open_nodes() {
-  const auto channels = [](module::ModuleSet& all) { return all.get<channel::Channels>().flush_with(false); };
+  const auto channels = [](module::ModuleSet& all) {
+    return all.get<channel::Channels>().flush_with(false, "");
+  };
   const auto buses = [](module::ModuleSet& all) { return all.get<bus::Buses>().flush_all(); };
   std::vector<std::future<void>> flushes;
   const std::lock_guard lock(exit_state->mutex);

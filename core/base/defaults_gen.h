@@ -28,10 +28,11 @@ inline constexpr Option kStrayCalls{"stray_calls", {"same_kind", "same_kind", "r
 inline constexpr Option kStore{"store", {"default", "environment", "environment"}, {"default", "environment"}};
 inline constexpr Option kForward{"forward", {"members", "members", "all"}, {"none", "members", "all"}};
 inline constexpr Option kFailedMessages{"failed_messages", {"drop", "drop", "retry"}, {"drop", "retry"}};
+inline constexpr Option kEmptyGroups{"empty_groups", {"skip", "skip", "wait"}, {"skip", "wait"}};
 inline constexpr Option kChangedResend{"changed_resend", {"skip", "skip", "refuse"}, {"skip", "refuse"}};
 inline constexpr Option kCovers{"covers", {"keys", "keys", "unchanged"}, {"keys", "unchanged"}};
 inline constexpr Option kInheritLifetime{"inherit_lifetime", {"false", "false", "true"}, {"false", "true"}};
 inline constexpr Option kSourceThread{"source_thread", {"false", "false", "true"}, {"false", "true"}};
-inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kStepPolicy, kOnError, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kRetryFor, kStrayCalls, kStore, kForward, kFailedMessages, kChangedResend, kCovers, kInheritLifetime, kSourceThread};
+inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kStepPolicy, kOnError, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kRetryFor, kStrayCalls, kStore, kForward, kFailedMessages, kEmptyGroups, kChangedResend, kCovers, kInheritLifetime, kSourceThread};
 
 }  // namespace aspen::defaults

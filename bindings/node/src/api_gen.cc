@@ -1163,11 +1163,13 @@ Napi::Value channel_flush(Info info) {
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_handled = in.flag("handled");
+  const auto c_empty_groups = in.text("emptyGroups");
   if (!in.valid()) return in.throw_error();
   aspen_flush_options_t options;
   aspen_flush_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.handled = c_handled;
+  options.empty_groups = c_empty_groups;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_channel_flush(node, &options, queue, tag, op);
   };

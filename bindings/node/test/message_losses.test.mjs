@@ -20,6 +20,17 @@ for (const [defaults, failedMessages, tries] of [['0.3', undefined, 1], ['0.4', 
   });
 }
 
+test('a flush can wait for an empty queue group', async (t) => {
+  const node = await embedded(t);
+  await node.publish('other', 'x');
+  const leaving = await node.subscribe('a', { group: 'g', delivery: 'reliable' });
+  await leaving.drain();
+  for await (const message of leaving) assert.fail(message.channel);
+  await node.publish('a', 'x');
+  await node.flush({ handled: true, emptyGroups: 'skip' });
+  await rejects(node.flush({ handled: true, emptyGroups: 'wait', timeoutMs: 200 }), { code: 'DEADLINE_EXCEEDED' });
+});
+
 test('new data under an old number can be refused', async (t) => {
   const log = (await embedded(t)).eventLog('orders');
   const first = { producer: 'p', sequence: 1, changedResend: 'refuse' };

@@ -921,7 +921,7 @@ def channel_publish_many(
     """Publishes messages in order. Completes when they are queued for every subscriber."""
 
 def channel_flush(
-    node: Node, handled: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, handled: bool, empty_groups: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Completes when the subscribers' nodes have everything that this node published before."""
 

@@ -894,13 +894,16 @@ Op channel_publish_many(Node& node, const py::str& channel, const std::vector<py
   return made(status, op, "aspen_channel_publish_many");
 }
 
-Op channel_flush(Node& node, bool handled, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+Op channel_flush(Node& node, bool handled, const py::str& empty_groups, int64_t timeout_ns, Queue* queue,
+                 uint64_t tag) {
   const auto c_handled = static_cast<uint8_t>(handled);
+  const auto c_empty_groups = c_text("empty_groups", empty_groups);
   const auto c_timeout_ns = timeout_ns;
   aspen_flush_options_t options;
   aspen_flush_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.handled = c_handled;
+  options.empty_groups = c_empty_groups;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_channel_flush(node.handle(), &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_channel_flush");

@@ -55,6 +55,44 @@ def test_an_app_retries_by_its_release(embedded: aspen.Node, release: str, rule:
     assert seen == [7] * tries
 
 
+@pytest.mark.parametrize(
+    ("release", "rule", "waits"),
+    [("0.3", None, False), ("0.3", "wait", True), ("0.4", None, True), ("0.4", "skip", False)],
+)
+def test_a_flush_waits_for_an_empty_group_by_its_release(tmp_path: Path, release: str, rule: Any, waits: bool) -> None:
+    with aspen.open(tmp_path, defaults=release) as node:
+        node.publish("other", "")
+        with node.subscribe("a", "g", delivery="reliable") as leaving:
+            leaving.drain()
+            assert list(leaving) == []
+        node.publish("a", "kept")
+        node.flush()
+        with pytest.raises(aspen.DeadlineExceeded, match="has a member") if waits else contextlib.nullcontext():
+            node.flush(handled=True, empty_groups=rule, timeout=0.2 if waits else WAIT)
+        with node.subscribe("a", "g", delivery="reliable") as restarted:
+            assert restarted.next(timeout=WAIT).data == b"kept"
+            restarted.ack()
+            node.flush(handled=True, empty_groups=rule)
+
+
+def test_a_flush_refuses_an_unknown_rule(node: Any) -> None:
+    with pytest.raises(aspen.InvalidArgument, match="skip.*wait"):
+        node.flush(handled=True, empty_groups="fail")
+
+
+def test_the_end_of_a_renewal_reaches_standard_error(tmp_path: Path) -> None:
+    source = """
+        import time
+        lease = client.kv.grant(2)
+        lease.keep()
+        time.sleep(2)
+        node.close()
+        while not lease.lost:
+            time.sleep(0.05)
+    """
+    assert "its keys will be deleted" in reports(tmp_path, source)
+
+
 def test_new_data_under_an_old_number_can_be_refused(node: Any) -> None:
     log = node.event_log("orders")
     assert [log.append("a", producer="p", sequence=1, changed_resend="refuse") for _ in range(2)] == [0, 0]

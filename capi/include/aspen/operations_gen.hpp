@@ -913,18 +913,21 @@ inline aspen_publish_options_t publish_options(Arguments& in, const PublishOptio
 }  // namespace detail
 
 struct FlushOptions {
-  Duration timeout{};  // 0: the default
-  bool handled{};      // also wait until reliable queue groups have acknowledged
+  Duration timeout{};          // 0: the default
+  bool handled{};              // also wait until reliable queue groups have acknowledged
+  std::string empty_groups{};  // with `handled`, for a group whose last subscriber has just closed: wait or
+                               // skip; empty: as the defaults say
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<FlushOptions> = true;
 
 namespace detail {
-inline aspen_flush_options_t flush_options(Arguments&, const FlushOptions& options) {
+inline aspen_flush_options_t flush_options(Arguments& in, const FlushOptions& options) {
   aspen_flush_options_t c;
   aspen_flush_options_init(&c, sizeof c);
   c.timeout_ns = options.timeout.count();
   c.handled = options.handled;
+  c.empty_groups = in.optional_text(options.empty_groups);
   return c;
 }
 }  // namespace detail

@@ -175,7 +175,7 @@ Stage::Pending Stage::publish(const std::string& channel, size_t count, Machine*
                  auto& channels = here.engine->modules().get<channel::Channels>();
                  module::Ordered<> published = channels.publish(channel, messages);
                  ASPEN_CO_CHECK(co_await published(cx));
-                 module::Ordered<> flushed = channels.flush_with(false);
+                 module::Ordered<> flushed = channels.flush_with(false, "");
                  co_return co_await flushed(cx);
                });
 }

@@ -1,5 +1,6 @@
 #include "core/modules/channel/channels.h"
 
+#include "core/base/defaults_gen.h"
 #include "core/modules/channel/handover.h"
 #include "core/modules/channel/publisher.h"
 #include "core/modules/channel/rejoin_period.h"
@@ -15,10 +16,11 @@ std::vector<Bytes> list_of(Bytes data) {
 
 class ChannelModule final : public Channels {
  public:
-  ChannelModule(const module::Context& context, mesh::Mesh& mesh, Role role)
+  ChannelModule(const module::Context& context, mesh::Mesh& mesh, Role role, Defaults defaults)
       : role_(role),
         mesh_(mesh),
         self_(context.identity.id()),
+        defaults_(defaults),
         policies_(context, mesh,
                   [this](bool changed) {
                     publisher_.on_policies_read(changed);
@@ -91,8 +93,12 @@ class ChannelModule final : public Channels {
   module::Ordered<Report> publish_report(std::string channel, Bytes data, PublishOptions options) override {
     return publisher_.publish_report({std::move(channel), list_of(std::move(data))}, std::move(options));
   }
-  module::Ordered<> flush_with(bool handled) override {
-    return publisher_.flush(handled ? Flush::handled : Flush::received);
+  module::Ordered<> flush_with(bool handled, std::string empty_groups) override {
+    if (Result<> valid = check_value(defaults::kEmptyGroups, empty_groups); !valid)
+      return module::ready<void>(std::move(valid));
+    if (!handled) return publisher_.flush(Flush::received);
+    if (empty_groups.empty()) empty_groups = defaults_.value(defaults::kEmptyGroups);
+    return publisher_.flush(empty_groups == "wait" ? Flush::handled_by_all : Flush::handled);
   }
   module::Ordered<> flush() override { return publisher_.flush(Flush::live_nodes); }
 
@@ -201,6 +207,7 @@ class ChannelModule final : public Channels {
   const Role role_;
   const mesh::Mesh& mesh_;
   const NodeId self_;
+  const Defaults defaults_;
   PolicyStore policies_;
   Publisher publisher_;
   Subscriber subscriber_;
@@ -215,8 +222,9 @@ Intake& intake_of(Channels& channels) {
   return static_cast<ChannelModule&>(channels).intake();
 }
 
-std::unique_ptr<Channels> Channels::make(const module::Context& context, mesh::Mesh& mesh, Role role) {
-  return std::make_unique<ChannelModule>(context, mesh, role);
+std::unique_ptr<Channels> Channels::make(const module::Context& context, mesh::Mesh& mesh, Role role,
+                                         Defaults defaults) {
+  return std::make_unique<ChannelModule>(context, mesh, role, defaults);
 }
 
 }  // namespace aspen::channel

@@ -6,6 +6,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/base/defaults.h"
 #include "core/modules/channel/types.h"
 #include "core/modules/mesh/mesh.h"
 
@@ -19,7 +20,8 @@ struct Role {
 
 class Channels : public module::Module {
  public:
-  static std::unique_ptr<Channels> make(const module::Context& context, mesh::Mesh& mesh, Role role);
+  static std::unique_ptr<Channels> make(const module::Context& context, mesh::Mesh& mesh, Role role,
+                                        Defaults defaults);
 
   // Completes when the messages are queued for every subscriber. After an error none of them is queued.
   virtual module::Ordered<> publish_with(std::string channel, std::vector<Bytes> messages,
@@ -34,7 +36,8 @@ class Channels : public module::Module {
   // Completes when the subscribers' nodes have all that was published before; with `handled`, when reliable
   // groups have also acknowledged it. Skips a node that has not answered for kFreezeTime, unless its
   // subscription is reliable. Errors: UNAVAILABLE (such a node has failed).
-  virtual module::Ordered<> flush_with(bool handled) = 0;
+  // `empty_groups` is a value of defaults::kEmptyGroups.
+  virtual module::Ordered<> flush_with(bool handled, std::string empty_groups) = 0;
   // For modules: skips failed nodes, and leaves their errors to the program's own flush.
   virtual module::Ordered<> flush() = 0;
 

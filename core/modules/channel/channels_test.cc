@@ -285,7 +285,7 @@ TEST_F(ChannelsTest, ARefusedMessageIsRetriedThenPassedOnAndAtLastFailsTheFlush)
     return start(node, [id](Channels& channels) { return channels.nack(id, false); }).get();
   };
   const auto flush_handled = [&] {
-    return start(node, [](Channels& channels) { return channels.flush_with(true); }).get();
+    return start(node, [](Channels& channels) { return channels.flush_with(true, ""); }).get();
   };
   const uint64_t first = join();
   EXPECT_THAT(error_of(nack(first)), HasSubstr("no message is unacknowledged"));

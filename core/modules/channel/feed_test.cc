@@ -360,6 +360,34 @@ TEST_F(FeedTest, MessagesWaitWhileAGroupsOnlyMemberRestarts) {
   EXPECT_EQ(drain(), "2 read, 0 missed");
 }
 
+TEST_F(FeedTest, AFlushCanWaitForAnEmptyGroup) {
+  const Terms member{.subscription = 1, .delivery = DeliveryClass::reliable, .group = "g"};
+  resubscribe(member);
+  set_state(mesh::State::left);
+  publish(1);
+  EXPECT_TRUE(router_.flushed(0, Flush::handled_by_all, now_).value());
+  EXPECT_FALSE(router_.flushed(1, Flush::handled_by_all, now_).value());
+  resubscribe(member);
+  EXPECT_FALSE(router_.flushed(1, Flush::handled_by_all, now_).value());
+  exchange();
+  EXPECT_EQ(inbox_.read(1, now_).size(), 1u);
+  inbox_.acknowledge();
+  exchange();
+  EXPECT_TRUE(router_.flushed(1, Flush::handled_by_all, now_).value());
+}
+
+TEST_F(FeedTest, AFlushFailsOnceIfAnEmptyGroupDoesNotReturn) {
+  resubscribe({.subscription = 1, .delivery = DeliveryClass::reliable, .group = "g"});
+  set_state(mesh::State::left);
+  publish(1);
+  EXPECT_TRUE(expire());
+  now_ += kFailedWindowTime;
+  EXPECT_FALSE(expire());
+  EXPECT_EQ(router_.flushed(1, Flush::handled_by_all, now_).error().code, Code::UNAVAILABLE);
+  publish(1);
+  EXPECT_TRUE(router_.flushed(2, Flush::handled_by_all, now_).value());
+}
+
 TEST_F(FeedTest, AGroupThatLeavesForGoodDelaysAndFailsNothing) {
   resubscribe({.subscription = 1, .delivery = DeliveryClass::reliable, .group = "g"});
   set_state(mesh::State::left);

@@ -206,7 +206,7 @@ rt::Task<Result<>> Publisher::wait(rt::Cx& cx, Request& request) {
                               ready() ? obstacle(router_, request.publication) : "the mesh", why.message);
   }
   if (interrupted && request.flush_through) {
-    const bool handled = request.level == Flush::handled;
+    const bool handled = request.level >= Flush::handled;
     for (const auto& [node, outbox] : router_.outboxes()) {
       if (!outbox.live() || !outbox.holds(*request.flush_through, handled, cx.now())) continue;
       const mesh::Peer* peer = mesh_.peer(node);
@@ -214,8 +214,9 @@ rt::Task<Result<>> Publisher::wait(rt::Cx& cx, Request& request) {
           fmt::format(", waiting for {} to {} its messages",
                       module::describe(node, peer != nullptr ? mesh::process_of(*peer) : module::Process()),
                       handled ? "handle" : "receive");
-      break;
+      co_return request.outcome;
     }
+    if (handled) why.message += "; check that each reliable queue group has a member";
   }
   co_return request.outcome;
 }

@@ -279,7 +279,7 @@ void Router::report_undelivered() const {
 }
 
 Result<bool> Router::flushed(uint64_t sequence, Flush level, TimeNs now) {
-  const bool handled = level == Flush::handled;
+  const bool handled = level >= Flush::handled;
   rebalance(now);
   const Outbox* failed = nullptr;
   const Outbox* unreached = nullptr;
@@ -306,7 +306,12 @@ Result<bool> Router::flushed(uint64_t sequence, Flush level, TimeNs now) {
     if (outbox.bytes() > 0) outbox.note_group_losses(sequence);
   }
   if (auto loss = std::exchange(feeds_.loss, {})) return std::unexpected(*std::move(loss));
-  if (failed == nullptr) return orphans_flushed(sequence, handled);
+  if (failed == nullptr) {
+    ASPEN_TRY(const bool done, orphans_flushed(sequence, handled));
+    if (!done || level != Flush::handled_by_all || ASPEN_MUTANT("channel-flush-skips-empty-group"))
+      return done;
+    return feeds_.vacancies.flushed(sequence);
+  }
   return fail(Code::UNAVAILABLE,
               "node {} has a reliable subscription and has failed; its messages are kept for one minute",
               failed->node().short_string());

@@ -38,7 +38,8 @@ struct Producer {
 };
 
 // `live_nodes` ignores failures; `handled` also waits for reliable groups' acknowledgements.
-enum class Flush : uint8_t { live_nodes, received, handled };
+// `handled_by_all` includes the groups whose last member has just closed.
+enum class Flush : uint8_t { live_nodes, received, handled, handled_by_all };
 
 class Router {
  public:

@@ -1,5 +1,7 @@
 #include "core/modules/channel/vacancies.h"
 
+#include <algorithm>
+
 #include "core/base/loss.h"
 
 namespace aspen::channel {
@@ -46,6 +48,7 @@ void Vacancies::keep(const Groups& groups, std::span<const SharedPayload> payloa
     for (const SharedPayload& payload : payloads) {
       if (bytes_ + payload->cost() > kOrphanBytesMax) {
         ++backlog.dropped;
+        group_with_loss_ = group;
         continue;
       }
       bytes_ += payload->cost();
@@ -78,12 +81,26 @@ size_t Vacancies::expire(TimeNs now) {
     for (auto& kept = backlog.messages; !kept.empty() && kept.front().second <= now; kept.pop_front()) {
       bytes_ -= kept.front().first->cost();
       ++backlog.dropped;
+      group_with_loss_ = group;
     }
     report_unclaimed(group, backlog.dropped);
     dropped += std::exchange(backlog.dropped, 0);
   }
   std::erase_if(backlogs_, [](const auto& one) { return one.second.messages.empty(); });
   return dropped;
+}
+
+Result<bool> Vacancies::flushed(uint64_t sequence) {
+  if (!group_with_loss_.empty()) {
+    return fail(Code::UNAVAILABLE,
+                "queue group {:?} lost messages that were published after its last member closed; if it has "
+                "left for good, flush with empty_groups set to \"skip\"",
+                std::exchange(group_with_loss_, {}));
+  }
+  return std::ranges::all_of(backlogs_, [sequence](const auto& one) {
+    const auto& kept = one.second.messages;
+    return kept.empty() || kept.front().first->sequence > sequence;
+  });
 }
 
 void Vacancies::report_undelivered() const {

@@ -1,7 +1,7 @@
 // Keeps what is published just after the last member of a reliable queue group has closed. Sans-I/O.
 //
-// The member may be restarting, or the group may have left for good. So these messages delay no publish and
-// no flush, and their loss is only logged.
+// The member may be restarting, or the group may have left for good. So these messages delay no publish, and
+// only a flush that asks for it. Their loss is logged.
 //
 // Invariants: at most kPlacesMax places and kOrphanBytesMax of messages, each for kFailedWindowTime.
 // Thread safety: none.
@@ -11,6 +11,7 @@
 #include <functional>
 #include <span>
 
+#include "core/base/error.h"
 #include "core/modules/channel/pattern_trie.h"
 #include "core/modules/channel/payload.h"
 
@@ -31,6 +32,8 @@ class Vacancies {
   void hand_out(const std::function<bool(const std::string& group, const SharedPayload&)>& take);
   // Returns how many messages were dropped since the last call.
   size_t expire(TimeNs now);
+  // Whether no message up to `sequence` is kept. Errors: UNAVAILABLE, once after messages were dropped.
+  Result<bool> flushed(uint64_t sequence);
   bool empty() const { return places_.empty() && backlogs_.empty(); }
   // Tells the program what is lost because the node closes.
   void report_undelivered() const;
@@ -47,6 +50,7 @@ class Vacancies {
   PatternTrie<const Places::value_type*> routes_;
   std::map<std::string, Backlog> backlogs_;  // by group
   size_t bytes_ = 0;
+  std::string group_with_loss_;  // until flushed() has reported it
 };
 
 }  // namespace aspen::channel

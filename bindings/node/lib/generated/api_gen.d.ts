@@ -669,7 +669,7 @@ export function channelPublishMany(
 
 /** Completes when the subscribers' nodes have everything that this node published before. */
 export function channelFlush(
-  node: NodeHandle, tag: number, timeoutNs: number, handled: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, handled: boolean, emptyGroups: string,
 ): Promise<void>;
 
 /** Subscribes to the channels that match `pattern`. Completes when the known publishers have the

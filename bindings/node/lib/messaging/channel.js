@@ -99,8 +99,8 @@ async function publishReport(owner, channel, data, options) {
 
 /** @type {(owner: Owner, options?: FlushOptions) => Promise<void>} */
 async function flush(owner, options) {
-  const { handled, ...call } = knownOptions(options, 'handled');
-  await invoke(api.channelFlush, owner.handle, call, Boolean(handled));
+  const { handled, emptyGroups = '', ...call } = knownOptions(options, 'handled', 'emptyGroups');
+  await invoke(api.channelFlush, owner.handle, call, Boolean(handled), text(emptyGroups, 'emptyGroups'));
 }
 
 /** @type {(message: api.ChannelMessage) => Message} */

@@ -38,6 +38,8 @@ export interface PublishReport {
 export interface FlushOptions extends CallOptions {
   /** Also wait until reliable queue groups have acknowledged the messages. */
   handled?: boolean;
+  /** Whether `handled` waits for a queue group whose last subscriber has just closed. */
+  emptyGroups?: 'skip' | 'wait';
 }
 
 export interface SubscriptionLimits {

@@ -19,6 +19,7 @@ class Defaults(NamedTuple):
     store: str
     forward: str
     failed_messages: str
+    empty_groups: str
     changed_resend: str
     covers: str
     inherit_lifetime: bool
@@ -43,6 +44,7 @@ BY_RELEASE = {
         store="default",
         forward="members",
         failed_messages="drop",
+        empty_groups="skip",
         changed_resend="skip",
         covers="keys",
         inherit_lifetime=False,
@@ -64,6 +66,7 @@ BY_RELEASE = {
         store="environment",
         forward="members",
         failed_messages="drop",
+        empty_groups="skip",
         changed_resend="skip",
         covers="keys",
         inherit_lifetime=False,
@@ -85,6 +88,7 @@ BY_RELEASE = {
         store="environment",
         forward="all",
         failed_messages="retry",
+        empty_groups="wait",
         changed_resend="refuse",
         covers="unchanged",
         inherit_lifetime=True,
@@ -106,6 +110,7 @@ VALUES = {
     "store": ("default", "environment"),
     "forward": ("none", "members", "all"),
     "failed_messages": ("drop", "retry"),
+    "empty_groups": ("skip", "wait"),
     "changed_resend": ("skip", "refuse"),
     "covers": ("keys", "unchanged"),
 }

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Generic, TypeVar, Unpack
+from typing import Generic, Literal, TypeVar, Unpack
 
 from .._base._aio_run import run
 from .._base._durations import Duration
@@ -120,9 +120,15 @@ class PubSub(NodeBase):
         with Sending(self, "publish", channel, headers) as sent:
             return await run(_channels.publish_report(self, channel, data, sent.headers, wait, timeout))
 
-    async def flush(self, *, handled: bool = False, timeout: Duration | None = None) -> None:
+    async def flush(
+        self,
+        *,
+        handled: bool = False,
+        empty_groups: Literal["skip", "wait"] | None = None,
+        timeout: Duration | None = None,
+    ) -> None:
         """As `aspen.Node.flush`."""
-        await run(_channels.flush(self, handled, timeout))
+        await run(_channels.flush(self, handled, empty_groups, timeout))
 
     @opening
     async def subscribe(

@@ -188,8 +188,9 @@ def publish_report(node: NodeBase, channel: str, data: Bytes, *options: Any) -> 
     return Call(partial(_native.channel_publish_report, node._native, *arguments), report)
 
 
-def flush(node: NodeBase, handled: bool, timeout: Duration | None) -> Call[None]:
-    return Call(partial(_native.channel_flush, node._native, bool(handled), to_nanoseconds(timeout)), _nothing)
+def flush(node: NodeBase, handled: bool, empty_groups: str | None, timeout: Duration | None) -> Call[None]:
+    rule = to_name(empty_groups or "", "empty_groups")
+    return Call(partial(_native.channel_flush, node._native, bool(handled), rule, to_nanoseconds(timeout)), _nothing)
 
 
 def subscribe(

@@ -6,7 +6,7 @@ scripts/gen_asyncio writes the asyncio version of this file.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Generic, TypeVar, Unpack
+from typing import Generic, Literal, TypeVar, Unpack
 
 from .._base._durations import Duration
 from .._base._handles import Handle
@@ -138,13 +138,20 @@ class PubSub(NodeBase):
         with Sending(self, "publish", channel, headers) as sent:
             return run(_channels.publish_report(self, channel, data, sent.headers, wait, timeout))
 
-    def flush(self, *, handled: bool = False, timeout: Duration | None = None) -> None:
+    def flush(
+        self,
+        *,
+        handled: bool = False,
+        empty_groups: Literal["skip", "wait"] | None = None,
+        timeout: Duration | None = None,
+    ) -> None:
         """Waits until the subscribers' nodes have everything published so far.
 
         With `handled`, reliable queue groups must also have acknowledged it. A dead node is skipped, unless its
         subscription is reliable. `flush` raises Unavailable for that one, and for a live node that is out of reach.
+        `empty_groups` says whether `handled` waits for a queue group whose last subscriber has just closed.
         """
-        run(_channels.flush(self, handled, timeout))
+        run(_channels.flush(self, handled, empty_groups, timeout))
 
     def subscribe(
         self,
