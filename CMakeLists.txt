@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(aspen VERSION 0.4.0 LANGUAGES C CXX)
+project(aspen VERSION 0.5.0 LANGUAGES C CXX)
 
 # GCC 12 miscompiles coroutines (awaits in conditions hang, temporaries are destroyed twice).
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)

@@ -1,4 +1,4 @@
-# make packages && docker build -f deploy/Dockerfile -t aspen:0.4.0 dist
+# make packages && docker build -f deploy/Dockerfile -t aspen:0.5.0 dist
 FROM debian:13-slim
 
 COPY aspen_*.deb /tmp/

@@ -20,7 +20,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: backup
-          image: aspen:0.4.0
+          image: aspen:0.5.0
           args:
             - backup
             - s3://backups/aspen

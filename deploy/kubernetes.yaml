@@ -57,7 +57,7 @@ spec:
             matchLabels: {app: aspen}
       containers:
         - name: aspen
-          image: aspen:0.4.0
+          image: aspen:0.5.0
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
