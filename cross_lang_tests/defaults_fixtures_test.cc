@@ -18,6 +18,14 @@ TEST(DefaultsFixture, EachReleaseHasItsValues) {
   }
 }
 
+TEST(DefaultsFixture, AProgramThatNamesNoReleaseHasItsOwnValues) {
+  for (const defaults::Option& option : defaults::kOptions) {
+    const Json& value = fixture("defaults").at("none").at(option.name);
+    EXPECT_EQ(Defaults().value(option), value.is_string() ? str(value) : value.dump());
+  }
+  EXPECT_NE(Defaults(), Defaults::of(Defaults().release()).value());
+}
+
 TEST(DefaultsFixture, AnUnknownValueIsRefusedWithTheKnownOnes) {
   for (const Json& text : fixture("defaults").at("unknown"))
     EXPECT_THAT(Defaults::of(str(text)).error().message, testing::HasSubstr("0.2, 0.3, 0.4"));

@@ -236,7 +236,7 @@ func (a *App) use(node *Node, given bool) {
 	case variable == "" || a.storeFlag != nil || !a.followsStoreVariable(node):
 	case variable != a.store:
 		log.Printf("aspen: $ASPEN_STORE is %q, but the program names %s, and works there", variable, storeTitle(a.store))
-	case a.Store == "" && a.Defaults == "" && !node.statesDefaults:
+	case a.Store == "" && a.Defaults == "" && node.defaults == "":
 		storeWarning.Do(func() {
 			log.Printf("aspen: the app works in %s because of $ASPEN_STORE, which release 0.2 ignored; "+
 				"set ASPEN_DEFAULTS=0.2 for the default store, or state App.Defaults", storeTitle(a.store))

@@ -10,7 +10,7 @@ import (
 
 // withFailureRule leaves FailedMessages empty only for a program that has chosen neither a rule nor a release.
 func (a *App) withFailureRule(node *Node, o SubscribeOptions) (SubscribeOptions, error) {
-	if a.Defaults != "" || node.statesDefaults {
+	if a.release(node) != "" {
 		o.FailedMessages = statedOr(o.FailedMessages, defaultsOf(a.release(node)).failedMessages)
 	}
 	return o, checkChoice("FailedMessages", o.FailedMessages, optionValues["failed_messages"])

@@ -12,18 +12,18 @@ import (
 const defaultsVariable = "ASPEN_DEFAULTS"
 
 // Defaults is the release whose defaults the node has, such as "0.4"; see docs/reference/defaults.md.
-func (n *Node) Defaults() string { return n.defaults }
+func (n *Node) Defaults() string { return n.reportedRelease }
 
 func namesRelease(option string) bool {
 	return option != "" || strings.TrimSpace(os.Getenv(defaultsVariable)) != ""
 }
 
-// defaultsOf also takes a release that only a newer library knows. That gets the defaults of a program that names none.
+// defaultsOf gives the defaults of a program that names no release for "", and for a release that only a newer library knows.
 func defaultsOf(release string) releaseDefaults {
 	if defaults, known := defaultsByRelease[release]; known {
 		return defaults
 	}
-	return defaultsByRelease[unstatedRelease]
+	return unstatedDefaults
 }
 
 func checkRelease(release string) error {

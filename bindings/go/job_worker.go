@@ -164,7 +164,10 @@ func answerJob(ctx context.Context, handle *apiJobsWorker, r apiJobsRequest, run
 	var permanent *PermanentError
 	quiet := false
 	attempt := &JobAttempt{ID: r.id, Payload: Body{r.payload, r.json}, Attempt: r.attempt, Tick: apiTime(r.tickMs),
-		Headers: r.headers, handle: handle, token: r.token, ordered: r.ordered, defaults: r.defaults}
+		Headers: r.headers, handle: handle, token: r.token, ordered: r.ordered}
+	if r.namesRelease {
+		attempt.defaults = r.defaults
+	}
 	containWithStack(func() error {
 		result, err := run(ctx, attempt)
 		var body Body

@@ -390,6 +390,7 @@ type apiJobsRequest struct {
 	allow        []string
 	secrets      []string
 	paths        []string
+	namesRelease bool
 }
 
 func apiCopyJobsRequest(from *C.aspen_jobs_request_t, texts *apiTexts) apiJobsRequest {
@@ -411,6 +412,7 @@ func apiCopyJobsRequest(from *C.aspen_jobs_request_t, texts *apiTexts) apiJobsRe
 		apiStrings(from.allow, from.allow_count),
 		apiStrings(from.secrets, from.secrets_count),
 		apiStrings(from.paths, from.paths_count),
+		apiBool(from.names_release),
 	}
 }
 

@@ -27,9 +27,9 @@ type Node struct {
 
 // nodeState is what a node shares with its stores. It must not point to a Node, which has a finalizer.
 type nodeState struct {
-	id, address    string
-	defaults       string
-	statesDefaults bool // by its option or the environment
+	id, address     string
+	defaults        string // the release that its option or the environment names, or empty
+	reportedRelease string
 
 	mu      sync.RWMutex // held for reading while C is given a pointer
 	closing bool
@@ -275,9 +275,11 @@ func newNode(pointer *C.aspen_node_t, statesDefaults bool) *Node {
 		workers: new(sync.WaitGroup),
 		closed:  make(chan struct{}),
 
-		defaults:       C.GoString(C.aspen_node_defaults(pointer)),
-		statesDefaults: statesDefaults,
+		reportedRelease: C.GoString(C.aspen_node_defaults(pointer)),
 	}}
+	if statesDefaults {
+		node.defaults = node.reportedRelease
+	}
 	openNodes.Add(1)
 	// The last resort of a program that forgot Close. It must not wait in the collector's goroutine.
 	runtime.SetFinalizer(node, (*Node).beginClose)

@@ -196,6 +196,7 @@ void export_jobs_request(capi::RecordStore& store, const aspen::jobs::Request& f
   store.set(from.allow, to.allow, to.allow_count);
   store.set(from.secrets, to.secrets, to.secrets_count);
   store.set(from.paths, to.paths, to.paths_count);
+  store.set(from.names_release, to.names_release);
 }
 
 void export_jobs_ticket(capi::RecordStore& store, const aspen::jobs::AttemptTicket& from,

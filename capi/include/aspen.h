@@ -4380,6 +4380,8 @@ typedef struct aspen_jobs_request {
   size_t secrets_count;
   const char* const* paths; /* each PATH or PATH:rw; the handler must refuse those that it does not grant */
   size_t paths_count;
+  uint8_t
+      names_release; /* 0: the run has the defaults of a program that names none, and `defaults` says 0.3 */
 } aspen_jobs_request_t;
 ASPEN_API const aspen_jobs_request_t* const* aspen_op_jobs_request_list(const aspen_op_t* op, size_t* count);
 

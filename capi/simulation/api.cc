@@ -70,7 +70,10 @@ class Current final : public capi::Simulated {
   bool wait(const std::atomic<bool>& flag, int64_t timeout_ns) override {
     return run()->wait([&flag] { return flag.load(); }, timeout_ns);
   }
-  const char* release() override { return run()->options().defaults.release(); }
+  const char* release() override {
+    const Defaults defaults = run()->options().defaults;
+    return defaults == Defaults() ? "" : defaults.release();
+  }
   void completed() override { run()->completed(); }
   void opened(const void* handle, const capi::NodeHandle& node, const char* kind) override {
     run()->leaks.opened(handle, node.facts.id, kind);

@@ -13,12 +13,12 @@ namespace {
 
 constexpr size_t kShownSettingBytes = 40;
 
-constexpr size_t release_index(std::string_view release) {
-  return std::find(std::begin(defaults::kReleases), std::end(defaults::kReleases), release) -
-         std::begin(defaults::kReleases);
+constexpr size_t column_of(std::string_view release) {
+  return std::find(std::begin(defaults::kColumns), std::end(defaults::kColumns), release) -
+         std::begin(defaults::kColumns);
 }
 
-constexpr size_t kUnstatedIndex = release_index(defaults::kUnstated);
+constexpr size_t kUnstatedIndex = column_of("");
 
 std::string_view without_blanks(const char* setting) {
   constexpr std::string_view kBlanks = " \t\r\n";
@@ -32,8 +32,8 @@ std::string_view without_blanks(const char* setting) {
 Defaults::Defaults() : index_(kUnstatedIndex) {}
 
 Result<Defaults> Defaults::of(std::string_view release, std::string_view source) {
-  const size_t index = release_index(release);
-  if (index < std::size(defaults::kReleases)) return Defaults(index);
+  const size_t index = column_of(release);
+  if (index < std::size(defaults::kColumns) && index != kUnstatedIndex) return Defaults(index);
   return fail(Code::INVALID_ARGUMENT, "{} is {}; name one of the releases {}", source,
               aspen::quoted(release, kShownSettingBytes), fmt::join(defaults::kReleases, ", "));
 }
@@ -46,11 +46,11 @@ Result<Defaults> Defaults::of_program(const char* release) {
 }
 
 const char* Defaults::release() const {
-  return defaults::kReleases[index_];
+  return index_ == kUnstatedIndex ? defaults::kUnstated : defaults::kColumns[index_];
 }
 
 const char* Defaults::value(const defaults::Option& option) const {
-  return option.by_release[index_];
+  return option.by_column[index_];
 }
 
 Defaults Defaults::for_unmarked_work() const {

@@ -4,35 +4,36 @@
 // clang-format off
 namespace aspen::defaults {
 
-inline constexpr const char* kReleases[] = {"0.2", "0.3", "0.4"};
+inline constexpr const char* kReleases[] = {"0.2", "0.3", "0.4", "0.5"};
+inline constexpr const char* kColumns[] = {"0.2", "0.3", "", "0.4", "0.5"};  // empty: no release is named
 inline constexpr const char* kUnstated = "0.3";
 
 struct Option {
   const char* name;
-  const char* by_release[3];
+  const char* by_column[5];
   const char* values[3];  // the rest is null
 };
 
-inline constexpr Option kStrict{"strict", {"false", "false", "true"}, {"false", "true"}};
-inline constexpr Option kReplayChecks{"replay_checks", {"names", "all", "deep"}, {"names", "all", "deep"}};
-inline constexpr Option kStepPolicy{"step_policy", {"none", "none", "retry"}, {"none", "retry"}};
-inline constexpr Option kOnError{"on_error", {"compensate", "compensate", "pause"}, {"compensate", "pause"}};
-inline constexpr Option kBadSignals{"bad_signals", {"raise", "skip", "skip"}, {"raise", "skip"}};
-inline constexpr Option kLossyValues{"lossy_values", {"warn", "warn", "refuse"}, {"warn", "refuse"}};
-inline constexpr Option kActorState{"actor_state", {"fields", "attributes", "attributes"}, {"fields", "attributes", "stored"}};
-inline constexpr Option kStepValues{"step_values", {"json", "typed", "typed"}, {"json", "typed"}};
-inline constexpr Option kOnWait{"on_wait", {"unwind", "drop", "drop"}, {"unwind", "drop"}};
-inline constexpr Option kAsyncioSleep{"asyncio_sleep", {"local", "durable", "durable"}, {"local", "durable"}};
-inline constexpr Option kRetryFor{"retry_for", {"0", "0", "600"}, {"0", "600"}};
-inline constexpr Option kStrayCalls{"stray_calls", {"same_kind", "same_kind", "route"}, {"stay", "same_kind", "route"}};
-inline constexpr Option kStore{"store", {"default", "environment", "environment"}, {"default", "environment"}};
-inline constexpr Option kForward{"forward", {"members", "members", "all"}, {"none", "members", "all"}};
-inline constexpr Option kFailedMessages{"failed_messages", {"drop", "drop", "retry"}, {"drop", "retry"}};
-inline constexpr Option kEmptyGroups{"empty_groups", {"skip", "skip", "wait"}, {"skip", "wait"}};
-inline constexpr Option kChangedResend{"changed_resend", {"skip", "skip", "refuse"}, {"skip", "refuse"}};
-inline constexpr Option kCovers{"covers", {"keys", "keys", "unchanged"}, {"keys", "unchanged"}};
-inline constexpr Option kInheritLifetime{"inherit_lifetime", {"false", "false", "true"}, {"false", "true"}};
-inline constexpr Option kSourceThread{"source_thread", {"false", "false", "true"}, {"false", "true"}};
+inline constexpr Option kStrict{"strict", {"false", "false", "false", "true", "true"}, {"false", "true"}};
+inline constexpr Option kReplayChecks{"replay_checks", {"names", "all", "all", "deep", "deep"}, {"names", "all", "deep"}};
+inline constexpr Option kStepPolicy{"step_policy", {"none", "none", "none", "retry", "retry"}, {"none", "retry"}};
+inline constexpr Option kOnError{"on_error", {"compensate", "compensate", "compensate", "pause", "pause"}, {"compensate", "pause"}};
+inline constexpr Option kBadSignals{"bad_signals", {"raise", "skip", "skip", "skip", "skip"}, {"raise", "skip"}};
+inline constexpr Option kLossyValues{"lossy_values", {"warn", "warn", "warn", "refuse", "refuse"}, {"warn", "refuse"}};
+inline constexpr Option kActorState{"actor_state", {"fields", "attributes", "attributes", "attributes", "attributes"}, {"fields", "attributes", "stored"}};
+inline constexpr Option kStepValues{"step_values", {"json", "typed", "typed", "typed", "typed"}, {"json", "typed"}};
+inline constexpr Option kOnWait{"on_wait", {"unwind", "drop", "drop", "drop", "drop"}, {"unwind", "drop"}};
+inline constexpr Option kAsyncioSleep{"asyncio_sleep", {"local", "durable", "durable", "durable", "durable"}, {"local", "durable"}};
+inline constexpr Option kRetryFor{"retry_for", {"0", "0", "0", "600", "600"}, {"0", "600"}};
+inline constexpr Option kStrayCalls{"stray_calls", {"same_kind", "same_kind", "same_kind", "route", "route"}, {"stay", "same_kind", "route"}};
+inline constexpr Option kStore{"store", {"default", "environment", "environment", "environment", "environment"}, {"default", "environment"}};
+inline constexpr Option kForward{"forward", {"members", "members", "members", "all", "all"}, {"none", "members", "all"}};
+inline constexpr Option kFailedMessages{"failed_messages", {"drop", "drop", "drop", "retry", "retry"}, {"drop", "retry"}};
+inline constexpr Option kEmptyGroups{"empty_groups", {"skip", "skip", "skip", "wait", "wait"}, {"skip", "wait"}};
+inline constexpr Option kChangedResend{"changed_resend", {"skip", "skip", "skip", "refuse", "refuse"}, {"skip", "refuse"}};
+inline constexpr Option kCovers{"covers", {"keys", "keys", "keys", "unchanged", "unchanged"}, {"keys", "unchanged"}};
+inline constexpr Option kInheritLifetime{"inherit_lifetime", {"false", "false", "false", "true", "true"}, {"false", "true"}};
+inline constexpr Option kSourceThread{"source_thread", {"false", "false", "false", "true", "true"}, {"false", "true"}};
 inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kStepPolicy, kOnError, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kRetryFor, kStrayCalls, kStore, kForward, kFailedMessages, kEmptyGroups, kChangedResend, kCovers, kInheritLifetime, kSourceThread};
 
 }  // namespace aspen::defaults

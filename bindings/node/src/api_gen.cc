@@ -4092,6 +4092,7 @@ void flatten_jobs_request(FlatArray& to, const aspen_jobs_request_t& from) {
   to.add(from.allow, from.allow_count);
   to.add(from.secrets, from.secrets_count);
   to.add(from.paths, from.paths_count);
+  to.add(from.names_release);
 }
 
 void flatten_jobs_ticket(FlatArray& to, const aspen_jobs_ticket_t& from) {

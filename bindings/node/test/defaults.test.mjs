@@ -18,8 +18,8 @@ function setVariable(t, name, value) {
 }
 
 test('each release has the defaults of the fixture', () => {
-  for (const { release, ...options } of fixture.releases) {
-    const rules = new Rules('test', {}, release === fixture.unstated ? undefined : release);
+  for (const { release, ...options } of [...fixture.releases, fixture.none]) {
+    const rules = new Rules('test', {}, release);
     for (const [name, value] of Object.entries(options)) {
       assert.equal(rules.get(name.replace(/_(.)/g, (_, letter) => letter.toUpperCase())), value);
     }

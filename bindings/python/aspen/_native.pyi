@@ -1931,9 +1931,9 @@ def read_jobs_tick_list(op: Op, /) -> list[tuple[int]]:
 def read_jobs_hook_info_list(op: Op, /) -> list[tuple[str, str, bool, bytes]]:
     """(kind, name, members, prefix)"""
 
-def read_jobs_request_list(op: Op, /) -> list[tuple[int, bool, str, bytes, bool, int, bool, int, dict[str, str], bool, int, str, bool, bool, list[str], list[str], list[str]]]:
+def read_jobs_request_list(op: Op, /) -> list[tuple[int, bool, str, bytes, bool, int, bool, int, dict[str, str], bool, int, str, bool, bool, list[str], list[str], list[str], bool]]:
     """(token, cancel, id, payload, json, attempt, compensating, tick_ms, headers, ordered, handler,
-    defaults, strict, confined, allow, secrets, paths)"""
+    defaults, strict, confined, allow, secrets, paths, names_release)"""
 
 def read_jobs_ticket(op: Op, /) -> tuple[str]:
     """(text)"""

@@ -3221,7 +3221,8 @@ py::tuple jobs_request_tuple(const aspen_jobs_request_t& from) {
                         to_python(from.headers, from.headers_count), to_python(from.ordered),
                         to_python(from.handler), to_python(from.defaults), to_python(from.strict),
                         to_python(from.confined), to_python(from.allow, from.allow_count),
-                        to_python(from.secrets, from.secrets_count), to_python(from.paths, from.paths_count));
+                        to_python(from.secrets, from.secrets_count), to_python(from.paths, from.paths_count),
+                        to_python(from.names_release));
 }
 
 py::tuple jobs_ticket_tuple(const aspen_jobs_ticket_t& from) {

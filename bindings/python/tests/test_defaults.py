@@ -28,7 +28,7 @@ def is_paused(job):
 def test_the_table():
     for row in TABLE["releases"]:
         assert {"release": row["release"], **defaults_of(row["release"])._asdict()} == row
-    assert defaults_of("") == defaults_of(TABLE["unstated"])
+    assert defaults_of("")._asdict() == TABLE["none"]
 
 
 @pytest.mark.parametrize("release", [*TABLE["unknown"], 0.4])

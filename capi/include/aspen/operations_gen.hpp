@@ -3001,6 +3001,7 @@ struct JobsRequest {
   Strings allow{};         // its permissions, which the submitter and the worker allow
   Strings secrets{};       // each VARIABLE=VAULT/NAME, which they allow too
   Strings paths{};         // each PATH or PATH:rw; the handler must refuse those that it does not grant
+  bool names_release{};  // 0: the run has the defaults of a program that names none, and `defaults` says 0.3
 };
 
 template <>
@@ -3022,7 +3023,8 @@ struct detail::From<JobsRequest> {
             static_cast<bool>(c.confined),
             to_text_list(c.allow, c.allow_count),
             to_text_list(c.secrets, c.secrets_count),
-            to_text_list(c.paths, c.paths_count)};
+            to_text_list(c.paths, c.paths_count),
+            static_cast<bool>(c.names_release)};
   }
   static constexpr auto list = aspen_op_jobs_request_list;
 };

@@ -309,8 +309,9 @@ rt::Task<Result<uint64_t>> Jobs::work(rt::Cx& cx, std::string kind, WorkerOption
   if (options.concurrency == 0) options.concurrency = 1;
   options.turns = options.turns && options.workflow;
   if (options.lease == 0) options.lease = coord::kTtlDefault;
-  if (options.defaults.empty()) options.defaults = options_.defaults.release();
-  ASPEN_CO_CHECK(Defaults::of(options.defaults));
+  if (options.defaults.empty() && options_.defaults != Defaults())
+    options.defaults = options_.defaults.release();
+  if (!options.defaults.empty()) ASPEN_CO_CHECK(Defaults::of(options.defaults));
   ASPEN_CO_CHECK(check_value(defaults::kReplayChecks, options.replay_checks));
   ASPEN_CO_CHECK(check_value(defaults::kOnError, options.on_error));
   ASPEN_CO_CHECK(check_value(defaults::kStepPolicy, options.step_policy));

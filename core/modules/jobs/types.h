@@ -197,6 +197,7 @@ struct Request {
   bool strict = false;
   bool confined = false;
   std::vector<std::string> allow = {}, secrets = {}, paths = {};
+  bool names_release = false;
 };
 
 struct AttemptTicket {

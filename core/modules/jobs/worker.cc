@@ -251,6 +251,7 @@ RunRules Worker::announce(uint64_t token, Defaults release) {
   if (options_.workflow) {
     attempt.rules = RunRules::of(options_, release);
     request.defaults = release.release();
+    request.names_release = release != Defaults();
     request.strict = attempt.rules.strict;
   }
   requested_.notify_all();

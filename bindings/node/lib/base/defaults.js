@@ -31,6 +31,9 @@ const environmentRelease = () => checkRelease(process.env.ASPEN_DEFAULTS?.trim()
 /** @type {(holder: object | undefined) => aspen.Release | undefined} */
 const releaseOf = (holder) => holder && Reflect.get(holder, RELEASE);
 
+/** @type {(release: string | undefined) => typeof UNSTATED} */
+const defaultsOf = (release) => BY_RELEASE[/** @type {aspen.Release} */ (release)] ?? UNSTATED;
+
 /** The options of one kind of actors or workflows, or of an App, and the warnings that they lead to. */
 class Rules {
   #subject;
@@ -42,19 +45,19 @@ class Rules {
    * @param {string} subject such as "workflow order"
    * @param {Explicit} explicit
    * @param {string | undefined} stated the release that the program names
-   * @param {string} release
+   * @param {string} release empty for the defaults of a program that names none
    */
-  constructor(subject, explicit, stated, release = stated ?? UNSTATED) {
+  constructor(subject, explicit, stated, release = stated ?? '') {
     for (const [option, value] of Object.entries(explicit)) requireKnown(option, value, Reflect.get(VALUES, option));
     this.#subject = subject;
     this.#explicit = explicit;
     this.#stated = stated;
-    this.#table = BY_RELEASE[/** @type {aspen.Release} */ (release)];
+    this.#table = defaultsOf(release);
   }
 
-  /** @param {string} release the one with which a workflow's run began */
-  forRun(release) {
-    return new Rules(this.#subject, this.#explicit, this.#stated, Object.hasOwn(BY_RELEASE, release) ? release : undefined);
+  /** @param {{ defaults: string, namesRelease: boolean }} run it keeps the release with which it began */
+  forRun({ defaults, namesRelease }) {
+    return new Rules(this.#subject, this.#explicit, this.#stated, namesRelease ? defaults : '');
   }
 
   /** @type {(option: Option) => string} */
@@ -81,13 +84,14 @@ class Rules {
 
   /**
    * Warns once that the option's default has changed a result, unless the program has chosen.
-   * @type {(option: Option, what: string) => void}
+   * `release` is the last one that gave the other result.
+   * @type {(option: Option, what: string, release?: aspen.Release) => void}
    */
-  conflict(option, what) {
+  conflict(option, what, release = '0.2') {
     if (this.#stated !== undefined || this.#explicit[option] !== undefined) return;
-    const remedy = "Set ASPEN_DEFAULTS=0.2 for that result, or name the program's release in the option `defaults`";
+    const remedy = `Set ASPEN_DEFAULTS=${release} for that result, or name the program's release in the option \`defaults\``;
     warnOnce('ASPEN_DEFAULTS', this.#subject, `option ${option}`, `${what}. ${remedy}`);
   }
 }
 
-module.exports = { RELEASE, Rules, checkRelease, environmentRelease, releaseOf };
+module.exports = { RELEASE, Rules, checkRelease, defaultsOf, environmentRelease, releaseOf };

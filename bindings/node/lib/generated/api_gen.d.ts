@@ -2300,6 +2300,8 @@ export interface JobsRequest {
   secrets: string[];
   /** each PATH or PATH:rw; the handler must refuse those that it does not grant */
   paths: string[];
+  /** 0: the run has the defaults of a program that names none, and `defaults` says 0.3 */
+  namesRelease: boolean;
 }
 
 /** The ticket of an attempt. */

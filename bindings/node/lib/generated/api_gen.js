@@ -1630,7 +1630,7 @@ function readJobsHookInfoList(flat) {
 /** @param {unknown[]} flat */
 function readJobsRequestList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 17) {
+  for (let at = 0; at < flat.length; at += 18) {
     records.push({
       token: flat[at + 0],
       cancel: flat[at + 1],
@@ -1649,6 +1649,7 @@ function readJobsRequestList(flat) {
       allow: flat[at + 14],
       secrets: flat[at + 15],
       paths: flat[at + 16],
+      namesRelease: flat[at + 17],
     });
   }
   return records;

@@ -65,7 +65,7 @@ class JobWorker {
     const controller = new AbortController();
     const what = `attempt ${request.attempt} of job ${request.id}`;
     const context = { owner: this.#owner, kind: this.#kind, handle: this.#handle, token: request.token };
-    const workflow = this.#rules && new WorkflowRun(context, request, this.#rules.forRun(request.defaults),
+    const workflow = this.#rules && new WorkflowRun(context, request, this.#rules.forRun(request),
       (error) => this.#failures.report(`a branch that nothing awaited in ${what}`, error));
     const attempt = workflow
       ? new Workflow(this.#handle, request, controller, workflow)

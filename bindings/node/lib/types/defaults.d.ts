@@ -1,4 +1,4 @@
-export type Release = '0.2' | '0.3' | '0.4';
+export type Release = '0.2' | '0.3' | '0.4' | '0.5';
 
 export interface DefaultsOptions {
   /** The release that the program was written for, whose defaults it gets. Default: $ASPEN_DEFAULTS, or '0.3'. */

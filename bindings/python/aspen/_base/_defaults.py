@@ -36,7 +36,7 @@ def stated_release(defaults: str | None) -> str:
 
 
 def defaults_of(release: str) -> Defaults:
-    return BY_RELEASE[release or UNSTATED]
+    return BY_RELEASE[release] if release else UNSTATED
 
 
 def warn_once(key: Hashable, text: str) -> None:
@@ -45,7 +45,7 @@ def warn_once(key: Hashable, text: str) -> None:
         logging.getLogger("aspen").warning("%s", text)
 
 
-def warn_of_conflict(key: Hashable, behaviour: str) -> None:
-    """For a program that names no release."""
-    remedy = "set ASPEN_DEFAULTS=0.2 for a program of that release, or else state `defaults`"
-    warn_once(key, f"{behaviour}, unlike in release 0.2; {remedy}")
+def warn_of_conflict(key: Hashable, behaviour: str, release: str = "0.2") -> None:
+    """For a program that names no release. `release` is the last one that gave another result."""
+    remedy = f"set ASPEN_DEFAULTS={release} for a program of that release, or else state `defaults`"
+    warn_once(key, f"{behaviour}, unlike in release {release}; {remedy}")

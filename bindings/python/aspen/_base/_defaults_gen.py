@@ -26,7 +26,28 @@ class Defaults(NamedTuple):
     source_thread: bool
 
 
-UNSTATED = "0.3"
+UNSTATED = Defaults(
+    strict=False,
+    replay_checks="all",
+    step_policy="none",
+    on_error="compensate",
+    bad_signals="skip",
+    lossy_values="warn",
+    actor_state="attributes",
+    step_values="typed",
+    on_wait="drop",
+    asyncio_sleep="durable",
+    retry_for="0",
+    stray_calls="same_kind",
+    store="environment",
+    forward="members",
+    failed_messages="drop",
+    empty_groups="skip",
+    changed_resend="skip",
+    covers="keys",
+    inherit_lifetime=False,
+    source_thread=False,
+)
 BY_RELEASE = {
     "0.2": Defaults(
         strict=False,
@@ -73,6 +94,28 @@ BY_RELEASE = {
         source_thread=False,
     ),
     "0.4": Defaults(
+        strict=True,
+        replay_checks="deep",
+        step_policy="retry",
+        on_error="pause",
+        bad_signals="skip",
+        lossy_values="refuse",
+        actor_state="attributes",
+        step_values="typed",
+        on_wait="drop",
+        asyncio_sleep="durable",
+        retry_for="600",
+        stray_calls="route",
+        store="environment",
+        forward="all",
+        failed_messages="retry",
+        empty_groups="wait",
+        changed_resend="refuse",
+        covers="unchanged",
+        inherit_lifetime=True,
+        source_thread=True,
+    ),
+    "0.5": Defaults(
         strict=True,
         replay_checks="deep",
         step_policy="retry",

@@ -71,7 +71,7 @@ class FlowBase(JobAttempt):
     ) -> None:
         super().__init__(handle, request, loop)
         self._loop = loop
-        release, strict = request[11:13]
+        release, strict = request[11] if request[17] else "", request[12]
         self._sleeps_are_durable = strict and (options.asyncio_sleep or defaults_of(release).asyncio_sleep) == "durable"
         self._warns_of_sleep = not (options.asyncio_sleep or options.release)
         self._ordered = request[9]
