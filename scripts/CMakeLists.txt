@@ -10,10 +10,11 @@ aspen_long_test(all_headers ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/ti
 add_test(NAME check_test COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_test.py)
 if(ASPEN_TOOLS)
   set_tests_properties(check_test PROPERTIES ENVIRONMENT ASPEN_BUILD=${CMAKE_BINARY_DIR})
-  foreach(release b8d52f7 3eb62b6 13e3133)
+  foreach(release b8d52f7 3eb62b6 13e3133 8ee8c50)
     aspen_long_test(upgrade_${release} ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/upgrade_test --release ${release}
       --new $<TARGET_FILE:aspen_command>)
   endforeach()
+  aspen_long_test(released_tests ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/released_tests)
 endif()
 add_test(NAME doc_pages_test COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/doc_pages_test.py)
 add_test(NAME lint_test COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lint_test.py)

@@ -27,17 +27,13 @@ echo "node: packing the package and installing it into $project"
 (cd "$root" && npm pack --silent --pack-destination "$project" >/dev/null)
 cd "$project"
 cp -r "$here/test" .
-dev() { (cd "$root" && node -p "require('./package.json').devDependencies['$1']"); }
+dev=$(node -p "JSON.stringify({ ...require('$root/package.json').devDependencies, ...require('$here/test-dependencies.json') })")
 tarball=$(ls aspen-*.tgz)
 cat > package.json <<JSON
 {
   "private": true,
   "dependencies": { "aspen": "file:$tarball" },
-  "devDependencies": {
-    "@bufbuild/protobuf": "2.17.0", "@connectrpc/connect": "2.1.2", "@connectrpc/connect-node": "2.1.2",
-    "@opentelemetry/api": "1.9.1", "@opentelemetry/sdk-trace-node": "2.12.1",
-    "typescript": "$(dev typescript)", "@types/node": "$(dev @types/node)", "google-protobuf": "4.0.3", "zod": "4.6.7"
-  },
+  "devDependencies": $dev,
   "allowScripts": { "file:$project/$tarball": true }
 }
 JSON

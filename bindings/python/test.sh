@@ -22,9 +22,7 @@ if [ -z "${ASPEN_LIB_DIR:-}" ] && [ -e "$root/build/release/lib/libaspen.so" ]; 
 fi
 say "engine: ${ASPEN_LIB_DIR:-built from the repository}"
 
-needed=('pytest>=7' 'mypy>=1.8' uvicorn==0.54.0 gunicorn==27.0.1 gevent==26.9.0 pydantic==2.14.3)
-needed+=(opentelemetry-api==1.45.2 opentelemetry-sdk==1.45.2)
-needed+=(grpcio==1.86.1 grpcio-status==1.86.1 grpcio-health-checking==1.86.0 protobuf==7.37.1 types-grpcio==1.85.0.20261028)
+mapfile -t needed <"$here/test-requirements.txt"
 made_of="$python $("$python" --version) ${needed[*]}"
 if [ "$(cat "$venv/made-of" 2>/dev/null)" != "$made_of" ]; then
   say "a clean environment in $venv ($("$python" --version))"

@@ -1,4 +1,4 @@
-"""Source trees whose bindings use today's library: this checkout, and releases from git in build/released."""
+"""Source trees of this checkout and of releases from git. Those in build/released use today's library."""
 
 import contextlib
 import fcntl
@@ -12,7 +12,7 @@ from pathlib import Path
 TODAY = Path(__file__).resolve().parents[2]
 LIBRARIES = TODAY / "build/release/lib"
 TREES = TODAY / "build/released"
-COMMITS = {"0.2": "3eb62b6", "0.3": "13e3133"}
+COMMITS = {"0.2": "3eb62b6", "0.3": "13e3133", "0.4": "8ee8c50"}
 PROGRAM_SECONDS_MAX = 900
 ENVIRONMENT = {name: value for name, value in os.environ.items() if name != "ASPEN_DEFAULTS"} | {
     "ASPEN_LIB_DIR": str(LIBRARIES),
@@ -64,8 +64,26 @@ def with_own_bindings(release: str, *languages: str) -> Path:
     for language in {"python", "node"}.intersection(languages):
         with is_outdated(f"{release}-{language}", str((LIBRARIES / "libaspen.so").stat().st_mtime_ns)) as outdated:
             if outdated:
-                install = f"import os, demo_support; demo_support.install_{language}(dict(os.environ))"
-                output_of([sys.executable, "-c", install], tree / "scripts")
+                install(tree, language)
+    return tree
+
+
+def install(tree: Path, language: str) -> None:
+    script = f"import os, demo_support; demo_support.install_{language}(dict(os.environ))"
+    output_of([sys.executable, "-c", script], tree / "scripts", ASPEN_LIB_DIR=str(tree / "build/release/lib"))
+
+
+def as_released(release: str, language: str) -> Path:
+    """The release with its own engine, from the cache of scripts/upgrade_test, and its package for that language."""
+    build = [TODAY / "scripts/upgrade_test", "--build-only", "--release", COMMITS[release]]
+    tree = Path(subprocess.check_output(build, text=True).splitlines()[-1]).parents[3]
+    with (tree / "build/demo.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (venv := tree / "build/demo/venv").exists():
+            venv.parent.mkdir(exist_ok=True)
+            venv.symlink_to(tree / "build/package")
+        if language == "node" and not (tree / "build/demo/node/package-lock.json").exists():
+            install(tree, language)
     return tree
 
 
@@ -85,6 +103,6 @@ def compile_program(tree: Path, language: str, folder: Path) -> list[str | Path]
         (folder / "go.mod").write_text(module)
         output_of(["go", "build", "-o", "main", "."], folder)
     else:
-        link = [f"-L{LIBRARIES}", f"-Wl,-rpath,{LIBRARIES}", "-laspen", "-pthread"]
+        link = [f"-L{tree}/build/release/lib", f"-Wl,-rpath,{tree}/build/release/lib", "-laspen", "-pthread"]
         output_of(["clang++-19", "-std=c++20", f"-I{tree}/capi/include", "-o", "main", "main.cpp", *link], folder)
     return [folder / "main"]

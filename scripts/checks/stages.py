@@ -43,6 +43,7 @@ LARGE = {
     "layer_offsite_races_long_test": "small_packs",
     "layer_secrets_random_long_test": "",
     "layer_sql_random_long_test": "",
+    "released_tests": "",
     "simulated_year": "",
     "test_daemons": "frozen_host quarantined timers_resume",
     "test_mass_restore": "",
@@ -154,6 +155,7 @@ def long_tests(tree: Path, seed: int) -> Iterator[Part]:
     for step in "live", "python", "commands", "docs", "cpp", "go", "node":
         yield Part(f"repeats/{step}", f"scripts/test --full {step}")
     yield Part("released", f"{PYTEST} -m long cross_lang_tests/released/test_generated.py")
+    yield Part("conflicts", f"{PYTEST} -m long cross_lang_tests/released/test_conflicts.py")
     for name, command in long_ctests(tree).items():
         if LARGE.get(name) != "" and not name.endswith("_in_store"):
             yield Part(name, command + "".join(f" -k {case}" for case in LARGE.get(name, "").split()), is_one_test=True)
