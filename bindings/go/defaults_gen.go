@@ -5,53 +5,69 @@
 package aspen
 
 type releaseDefaults struct {
-	strict          bool
-	replayChecks    string
-	stepPolicy      string
-	onError         string
-	badSignals      string
-	lossyValues     string
-	actorState      string
-	stepValues      string
-	onWait          string
-	asyncioSleep    string
-	retryFor        string
-	strayCalls      string
-	store           string
-	forward         string
-	failedMessages  string
-	emptyGroups     string
-	changedResend   string
-	covers          string
-	inheritLifetime bool
-	sourceThread    bool
+	strict            bool
+	replayChecks      string
+	stepPolicy        string
+	onError           string
+	badSignals        string
+	lossyValues       string
+	actorState        string
+	stepValues        string
+	onWait            string
+	asyncioSleep      string
+	retryFor          string
+	strayCalls        string
+	store             string
+	forward           string
+	failedMessages    string
+	emptyGroups       string
+	changedResend     string
+	covers            string
+	inheritLifetime   bool
+	sourceThread      bool
+	listPages         string
+	largeIndexed      string
+	longOperations    string
+	silentSubscribers string
+	vacantGroups      string
+	failedJobs        string
+	failedEvents      string
+	badRequests       string
 }
 
-var unstatedDefaults = releaseDefaults{false, "all", "none", "compensate", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "skip", "keys", false, false}
+var unstatedDefaults = releaseDefaults{false, "all", "none", "compensate", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "skip", "keys", false, false, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse"}
 
 var defaultsByRelease = map[string]releaseDefaults{
-	"0.2": {false, "names", "none", "compensate", "raise", "warn", "fields", "json", "unwind", "local", "0", "same_kind", "default", "members", "drop", "skip", "skip", "keys", false, false},
-	"0.3": {false, "all", "none", "compensate", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "skip", "keys", false, false},
-	"0.4": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true},
-	"0.5": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true},
+	"0.2": {false, "names", "none", "compensate", "raise", "warn", "fields", "json", "unwind", "local", "0", "same_kind", "default", "members", "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "count"},
+	"0.3": {false, "all", "none", "compensate", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "count"},
+	"0.4": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse"},
+	"0.5": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse"},
 }
 
 var optionValues = map[string][]string{
-	"replay_checks":   {"names", "all", "deep"},
-	"step_policy":     {"none", "retry"},
-	"on_error":        {"compensate", "pause"},
-	"bad_signals":     {"raise", "skip"},
-	"lossy_values":    {"warn", "refuse"},
-	"actor_state":     {"fields", "attributes", "stored"},
-	"step_values":     {"json", "typed"},
-	"on_wait":         {"unwind", "drop"},
-	"asyncio_sleep":   {"local", "durable"},
-	"retry_for":       {"0", "600"},
-	"stray_calls":     {"stay", "same_kind", "route"},
-	"store":           {"default", "environment"},
-	"forward":         {"none", "members", "all"},
-	"failed_messages": {"drop", "retry"},
-	"empty_groups":    {"skip", "wait"},
-	"changed_resend":  {"skip", "refuse"},
-	"covers":          {"keys", "unchanged"},
+	"replay_checks":      {"names", "all", "deep"},
+	"step_policy":        {"none", "retry"},
+	"on_error":           {"compensate", "pause"},
+	"bad_signals":        {"raise", "skip"},
+	"lossy_values":       {"warn", "refuse"},
+	"actor_state":        {"fields", "attributes", "stored"},
+	"step_values":        {"json", "typed"},
+	"on_wait":            {"unwind", "drop"},
+	"asyncio_sleep":      {"local", "durable"},
+	"retry_for":          {"0", "600"},
+	"stray_calls":        {"stay", "same_kind", "route"},
+	"store":              {"default", "environment"},
+	"forward":            {"none", "members", "all"},
+	"failed_messages":    {"drop", "retry"},
+	"empty_groups":       {"skip", "wait"},
+	"changed_resend":     {"skip", "refuse"},
+	"covers":             {"keys", "unchanged"},
+	"list_pages":         {"latest", "snapshot"},
+	"large_indexed":      {"omit", "find"},
+	"long_operations":    {"whole", "step"},
+	"silent_subscribers": {"skip", "report"},
+	"vacant_groups":      {"discard", "keep"},
+	"failed_jobs":        {"day", "fortnight"},
+	"failed_events":      {"drop", "keep"},
+	"bad_requests":       {"count", "excuse"},
 }

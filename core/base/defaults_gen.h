@@ -34,6 +34,14 @@ inline constexpr Option kChangedResend{"changed_resend", {"skip", "skip", "skip"
 inline constexpr Option kCovers{"covers", {"keys", "keys", "keys", "unchanged", "unchanged"}, {"keys", "unchanged"}};
 inline constexpr Option kInheritLifetime{"inherit_lifetime", {"false", "false", "false", "true", "true"}, {"false", "true"}};
 inline constexpr Option kSourceThread{"source_thread", {"false", "false", "false", "true", "true"}, {"false", "true"}};
-inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kStepPolicy, kOnError, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kRetryFor, kStrayCalls, kStore, kForward, kFailedMessages, kEmptyGroups, kChangedResend, kCovers, kInheritLifetime, kSourceThread};
+inline constexpr Option kListPages{"list_pages", {"latest", "latest", "snapshot", "snapshot", "snapshot"}, {"latest", "snapshot"}};
+inline constexpr Option kLargeIndexed{"large_indexed", {"omit", "omit", "find", "find", "find"}, {"omit", "find"}};
+inline constexpr Option kLongOperations{"long_operations", {"whole", "whole", "step", "step", "step"}, {"whole", "step"}};
+inline constexpr Option kSilentSubscribers{"silent_subscribers", {"skip", "skip", "report", "report", "report"}, {"skip", "report"}};
+inline constexpr Option kVacantGroups{"vacant_groups", {"discard", "discard", "keep", "keep", "keep"}, {"discard", "keep"}};
+inline constexpr Option kFailedJobs{"failed_jobs", {"day", "day", "fortnight", "fortnight", "fortnight"}, {"day", "fortnight"}};
+inline constexpr Option kFailedEvents{"failed_events", {"drop", "drop", "keep", "keep", "keep"}, {"drop", "keep"}};
+inline constexpr Option kBadRequests{"bad_requests", {"count", "count", "excuse", "excuse", "excuse"}, {"count", "excuse"}};
+inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kStepPolicy, kOnError, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kRetryFor, kStrayCalls, kStore, kForward, kFailedMessages, kEmptyGroups, kChangedResend, kCovers, kInheritLifetime, kSourceThread, kListPages, kLargeIndexed, kLongOperations, kSilentSubscribers, kVacantGroups, kFailedJobs, kFailedEvents, kBadRequests};
 
 }  // namespace aspen::defaults

@@ -17,6 +17,8 @@
 
 namespace aspen::kv {
 
+inline constexpr uint32_t kCutScansVersion = 7;  // of the subprotocol kStore
+
 struct IndexScanRequest {
   Bytes index = {};    // its name
   Bytes start = {};    // the first that is in; empty: from the beginning
@@ -24,6 +26,7 @@ struct IndexScanRequest {
   uint32_t limit = 0;  // entries; 0 or over limits::kRangeEntriesMax means that
   bool reverse = false;
   bool keys_only = false;  // the records' values are left out
+  bool cut = false;        // only the entries of Extractor::cut; needs kCutScansVersion
 
   bool operator==(const IndexScanRequest&) const = default;
 };

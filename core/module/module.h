@@ -11,6 +11,7 @@
 #include <memory>
 #include <vector>
 
+#include "core/base/defaults.h"
 #include "core/crypto/ticket.h"
 #include "core/module/process.h"
 #include "core/net/endpoint.h"
@@ -60,6 +61,7 @@ struct Context {
   SystemStore* store;                // null in tests of modules that need none
   Disk* disk = nullptr;              // likewise
   const StoreName* named = nullptr;  // null: `store` is the default one
+  Defaults defaults = {};            // of the node
 };
 
 // An operation whose order matters. Tasks start in no fixed order, so the function that returns this takes

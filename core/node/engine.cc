@@ -177,7 +177,7 @@ Result<> Engine::make_modules() {
   module_disk_ = std::make_unique<ModuleDisk>(platform_, home_.get());
   modules_ = std::make_unique<module::ModuleSet>(module::schema());
   ASPEN_CHECK(modules_->make({platform_.executor(), background_, *module_identity_, *peers_,
-                              system_store_.get(), module_disk_.get()},
+                              system_store_.get(), module_disk_.get(), nullptr, options_.defaults},
                              *this));
   gate_ = &modules_->get<module::Gate>();
   named_groups_ = &modules_->get<named_groups::NamedGroups>();
@@ -225,7 +225,7 @@ Result<> Engine::open_endpoint() {
   options.keep_alive = limits::kPingPeriod;
   net::Subprotocol raft{.id = kRaft, .version_max = kv::kClusterVersionMax, .vital = true};
   net::Subprotocol snapshot{.id = kSnapshot};
-  net::Subprotocol store{.id = kStore, .version_max = std::max(kDeadlinesVersion, kv::kClusterVersionMax)};
+  net::Subprotocol store{.id = kStore, .version_max = std::max(kv::kCutScansVersion, kv::kClusterVersionMax)};
   net::Subprotocol watch{.id = kWatch};
   net::Subprotocol system_watch{.id = kSystemWatch};
   net::Subprotocol backup{.id = kBackup, .version_max = kv::kClusterVersionMax};

@@ -37,8 +37,9 @@ void Access::follow(const Entry& entry) {
 
 rt::Task<Result<>> Access::start(rt::Cx& cx) {
   const module::Context& node = ground_.context;
-  ASPEN_CO_CHECK(modules_.make(
-      {node.executor, background_, node.identity, peers_, system_store_.get(), node.disk, &name_}, *this));
+  ASPEN_CO_CHECK(modules_.make({node.executor, background_, node.identity, peers_, system_store_.get(),
+                                node.disk, &name_, node.defaults},
+                               *this));
   subprotocols_ = modules_.subprotocols();
   background_.spawn("lease renewal", [this](rt::Cx& task) { return renewer_.run(task); });
   background_.spawn("history holds", [this](rt::Cx& task) { return router_.history.run(task, router_); });

@@ -24,6 +24,14 @@ class Defaults(NamedTuple):
     covers: str
     inherit_lifetime: bool
     source_thread: bool
+    list_pages: str
+    large_indexed: str
+    long_operations: str
+    silent_subscribers: str
+    vacant_groups: str
+    failed_jobs: str
+    failed_events: str
+    bad_requests: str
 
 
 UNSTATED = Defaults(
@@ -47,6 +55,14 @@ UNSTATED = Defaults(
     covers="keys",
     inherit_lifetime=False,
     source_thread=False,
+    list_pages="snapshot",
+    large_indexed="find",
+    long_operations="step",
+    silent_subscribers="report",
+    vacant_groups="keep",
+    failed_jobs="fortnight",
+    failed_events="keep",
+    bad_requests="excuse",
 )
 BY_RELEASE = {
     "0.2": Defaults(
@@ -70,6 +86,14 @@ BY_RELEASE = {
         covers="keys",
         inherit_lifetime=False,
         source_thread=False,
+        list_pages="latest",
+        large_indexed="omit",
+        long_operations="whole",
+        silent_subscribers="skip",
+        vacant_groups="discard",
+        failed_jobs="day",
+        failed_events="drop",
+        bad_requests="count",
     ),
     "0.3": Defaults(
         strict=False,
@@ -92,6 +116,14 @@ BY_RELEASE = {
         covers="keys",
         inherit_lifetime=False,
         source_thread=False,
+        list_pages="latest",
+        large_indexed="omit",
+        long_operations="whole",
+        silent_subscribers="skip",
+        vacant_groups="discard",
+        failed_jobs="day",
+        failed_events="drop",
+        bad_requests="count",
     ),
     "0.4": Defaults(
         strict=True,
@@ -114,6 +146,14 @@ BY_RELEASE = {
         covers="unchanged",
         inherit_lifetime=True,
         source_thread=True,
+        list_pages="snapshot",
+        large_indexed="find",
+        long_operations="step",
+        silent_subscribers="report",
+        vacant_groups="keep",
+        failed_jobs="fortnight",
+        failed_events="keep",
+        bad_requests="excuse",
     ),
     "0.5": Defaults(
         strict=True,
@@ -136,6 +176,14 @@ BY_RELEASE = {
         covers="unchanged",
         inherit_lifetime=True,
         source_thread=True,
+        list_pages="snapshot",
+        large_indexed="find",
+        long_operations="step",
+        silent_subscribers="report",
+        vacant_groups="keep",
+        failed_jobs="fortnight",
+        failed_events="keep",
+        bad_requests="excuse",
     ),
 }
 VALUES = {
@@ -156,4 +204,12 @@ VALUES = {
     "empty_groups": ("skip", "wait"),
     "changed_resend": ("skip", "refuse"),
     "covers": ("keys", "unchanged"),
+    "list_pages": ("latest", "snapshot"),
+    "large_indexed": ("omit", "find"),
+    "long_operations": ("whole", "step"),
+    "silent_subscribers": ("skip", "report"),
+    "vacant_groups": ("discard", "keep"),
+    "failed_jobs": ("day", "fortnight"),
+    "failed_events": ("drop", "keep"),
+    "bad_requests": ("count", "excuse"),
 }
