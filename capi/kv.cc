@@ -6,6 +6,7 @@
 #include "capi/calls/steps.h"
 #include "capi/kv_call.h"
 #include "capi/process/simulated.h"
+#include "core/kv_service/list_pages.h"
 #include "core/kv_service/range_eraser.h"
 #include "core/module/progress.h"
 
@@ -179,9 +180,10 @@ int32_t aspen_kv_range(aspen_node_t* node, const aspen_range_options_t* options,
   using aspen::capi::kRangeMark;
   const uint64_t listed_at =
       aspen::capi::decode_continuation(kRangeMark, copied.continuation, copied.continuation_size).revision;
-  auto done = [complete = aspen::capi::complete_range(state),
-               asked = copied.revision](Result<kv::RangeReply> page) mutable {
-    if (page && page->more) {
+  auto done = [complete = aspen::capi::complete_range(state), asked = copied.revision,
+               is_bare = aspen::node::reads_latest_pages(node->handle->root.defaults)](
+                  Result<kv::RangeReply> page) mutable {
+    if (page && page->more && !is_bare) {
       page->continuation = aspen::capi::encode_continuation(
           kRangeMark, {asked != 0 ? asked : page->revision, page->continuation});
     }

@@ -89,12 +89,9 @@ std::unexpected<Error> too_many_omitted(const Index& index, const Bytes& key, ui
               index.cut_from ? "finish the upgrade of the cluster" : "split their arrays over several keys");
 }
 
-}  // namespace
-
-Result<IndexScanReply> scan_with_omitted(const store::Reader& rows, uint32_t generation,
-                                         const Indexes& indexes, const Index& index,
-                                         const IndexScanRequest& request, size_t marks_max,
-                                         uint32_t cluster_version) {
+Result<IndexScanReply> scan_whole(const store::Reader& rows, uint32_t generation, const Indexes& indexes,
+                                  const Index& index, const IndexScanRequest& request, size_t marks_max,
+                                  uint32_t cluster_version) {
   OmittedRecords omitted{rows, generation, indexes, index};
   Omissions& known = omitted.known;
   const auto again = [&] {
@@ -112,6 +109,35 @@ Result<IndexScanReply> scan_with_omitted(const store::Reader& rows, uint32_t gen
   if (beyond) return too_many_omitted(index, *beyond, cluster_version);
   if (known.unknown_from) return again();
   return scan_index_by_value(entries, generation, index, request, marks_max);
+}
+
+// The page may be left empty, with a continuation beyond its start.
+void cut_entries(std::vector<IndexEntry>& entries, const Extractor& extractor, bool keys_only) {
+  std::map<Bytes, std::vector<Bytes>> values;  // by key
+  std::erase_if(entries, [&](const IndexEntry& entry) {
+    const auto [known, is_new] = values.try_emplace(entry.key);
+    if (is_new) known->second = extractor.cut(entry.record.value).values;
+    return !std::ranges::binary_search(known->second, entry.value);
+  });
+  for (IndexEntry& entry : entries) {
+    if (keys_only) entry.record.value.clear();
+  }
+}
+
+}  // namespace
+
+Result<IndexScanReply> scan_with_omitted(const store::Reader& rows, uint32_t generation,
+                                         const Indexes& indexes, const Index& index,
+                                         const IndexScanRequest& request, size_t marks_max,
+                                         uint32_t cluster_version) {
+  if (!request.cut) return scan_whole(rows, generation, indexes, index, request, marks_max, cluster_version);
+  if (index.cut_from == Bytes()) return scan_index_by_value(rows, generation, index, request, marks_max);
+  IndexScanRequest with_values = request;
+  with_values.keys_only = false;
+  ASPEN_TRY(IndexScanReply reply,
+            scan_whole(rows, generation, indexes, index, with_values, marks_max, cluster_version));
+  cut_entries(reply.entries, indexes.extractor(index.id), request.keys_only);
+  return reply;
 }
 
 }  // namespace aspen::kv

@@ -9,7 +9,8 @@
 
 namespace aspen::kv {
 
-// Like scan_index_by_value. A reply with more to come but no entry may be a step of the survey.
+// Like scan_index_by_value. A reply with more to come but no entry may be a step of the survey, or
+// of a cut scan that has passed only entries that it leaves out.
 // Errors: LIMIT_EXCEEDED if the omitted records are too many to read, or UNAVAILABLE while they are entered.
 Result<IndexScanReply> scan_with_omitted(const store::Reader& rows, uint32_t generation,
                                          const Indexes& indexes, const Index& index,

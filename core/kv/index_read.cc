@@ -37,6 +37,12 @@ struct EntryReader {
   }
 };
 
+bool has_long_value(BytesView entry) {
+  if (entry.size() <= limits::kCutIndexValueBytesMax) return false;
+  const Result<IndexEntryView> view = parse_index_entry(entry);
+  return view && view->value.size() > limits::kCutIndexValueBytesMax;
+}
+
 // By value and key, one way or the other, and none twice.
 bool in_order(const std::vector<IndexEntry>& entries) {
   auto place = [](const IndexEntry& entry) { return std::tie(entry.value, entry.key); };
@@ -76,6 +82,7 @@ Result<IndexScanReply> scan_index(const store::Reader& rows, uint32_t generation
   EntryReader reader{rows, generation, request.keys_only};
   for (size_t bytes = 0; it->valid() && it->key() >= start && it->key() < end;
        request.reverse ? it->prev() : it->next()) {
+    if (request.cut && has_long_value(it->key().substr(prefix.size()))) continue;
     ASPEN_TRY(IndexEntry entry, reader.read(it->key().substr(prefix.size())));
     bytes += entry.value.size() + entry.key.size() + entry.record.value.size();
     const bool full = bytes > limits::kRangeBytesMax || reader.read_bytes > limits::kRangeReadBytesMax;
@@ -111,6 +118,7 @@ Bytes encode(const IndexScanRequest& request) {
   writer.u64(request.limit);
   writer.boolean(request.reverse);
   writer.boolean(request.keys_only);
+  if (request.cut) writer.boolean(true);
   return writer.take();
 }
 
@@ -123,6 +131,7 @@ Result<IndexScanRequest> decode_index_scan_request(BytesView bytes) {
   request.limit = static_cast<uint32_t>(reader.u64_max(UINT32_MAX, "scan limit"));
   request.reverse = reader.boolean();
   request.keys_only = reader.boolean();
+  request.cut = !reader.at_end() && bytes.ends_with('\1') && reader.boolean();
   ASPEN_CHECK(reader.finish("index scan request"));
   return request;
 }

@@ -1,5 +1,6 @@
 #include "core/kv_service/list_pages.h"
 
+#include "core/base/defaults_gen.h"
 #include "core/base/loss.h"
 #include "core/base/mutant.h"
 #include "core/kv/index_undo.h"
@@ -68,6 +69,16 @@ rt::Task<Result<kv::RangeReply>> later_range_page(rt::Cx& cx, Router& router, kv
   co_return page;
 }
 
+// An index's id is the revision that created it. One that is still listed after a page made that page.
+rt::Task<Result<kv::Index>> find_index(rt::Cx& cx, Router& router, Bytes name, uint64_t listed_at) {
+  ASPEN_CO_TRY(const kv::IndexList list, co_await router.indexes(cx));
+  for (const kv::Index& index : list.indexes) {
+    if (index.name == name && index.id <= listed_at && index.state != kv::Index::State::dropping)
+      co_return index;
+  }
+  co_return fail(Code::NOT_FOUND, "index \"{}\" was dropped during the scan; start the scan again", name);
+}
+
 // A page of an index scan after the first.
 struct LaterIndexPage {
   Router& router;
@@ -80,7 +91,7 @@ struct LaterIndexPage {
     for (;;) {
       ASPEN_CO_TRY(kv::IndexScanReply page, co_await router.scan(cx, request));
       if (page.revision == listed_at) co_return page;
-      ASPEN_CO_TRY(const kv::Index index, co_await find_index(cx));
+      ASPEN_CO_TRY(const kv::Index index, co_await find_index(cx, router, request.index, listed_at));
       // Only a long backlog is given up. A slow cluster alone must not tear a scan.
       const auto note = [&](rt::Cx& task) { return note_changes(task, index, page.revision); };
       const bool far_behind = page.revision >= (undo ? undo->upto() : listed_at) + kLongBacklog;
@@ -96,17 +107,6 @@ struct LaterIndexPage {
       if (!page.entries.empty() || !page.more) co_return page;
       request = rest_after(std::move(request), page);
     }
-  }
-
-  // An index's id is the revision that created it. One that is still listed after a page made that page.
-  rt::Task<Result<kv::Index>> find_index(rt::Cx& cx) {
-    ASPEN_CO_TRY(const kv::IndexList list, co_await router.indexes(cx));
-    for (const kv::Index& index : list.indexes) {
-      if (index.name == request.index && index.id <= listed_at && index.state != kv::Index::State::dropping)
-        co_return index;
-    }
-    co_return fail(Code::NOT_FOUND, "index \"{}\" was dropped during the scan; start the scan again",
-                   request.index);
   }
 
   rt::Task<Result<>> note_changes(rt::Cx& cx, const kv::Index& index, uint64_t upto) {
@@ -145,6 +145,10 @@ struct LaterIndexPage {
 
 }  // namespace
 
+bool reads_latest_pages(Defaults release) {
+  return std::string_view(release.value(defaults::kListPages)) == "latest";
+}
+
 rt::Task<Result<kv::RangeReply>> range_page(rt::Cx& cx, Router& router, kv::RangeRequest request,
                                             Freshness freshness, uint64_t listed_at) {
   auto reading = listed_at == 0 || request.revision != 0
@@ -175,6 +179,13 @@ rt::Task<Result<kv::IndexScanReply>> index_page(rt::Cx& cx, Router& router, Watc
     router.history.put_list(place_of(rest_after(std::move(request), *page), page->revision), std::move(undo),
                             cx.now());
   }
+  co_return page;
+}
+
+rt::Task<Result<kv::IndexScanReply>> latest_index_page(rt::Cx& cx, Router& router,
+                                                       kv::IndexScanRequest request, uint64_t listed_at) {
+  ASPEN_CO_TRY(kv::IndexScanReply page, co_await router.scan(cx, request));
+  if (listed_at != 0) ASPEN_CO_CHECK(co_await find_index(cx, router, request.index, listed_at));
   co_return page;
 }
 

@@ -11,15 +11,22 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/base/defaults.h"
 #include "core/kv_service/router.h"
 #include "core/kv_service/watch_client.h"
 
 namespace aspen::node {
+
+// Whether each page is a read of its own instead.
+bool reads_latest_pages(Defaults release);
 
 rt::Task<Result<kv::RangeReply>> range_page(rt::Cx& cx, Router& router, kv::RangeRequest request,
                                             Freshness freshness, uint64_t listed_at);
 // Errors: NOT_FOUND, also if the index was dropped and created again since `listed_at`.
 rt::Task<Result<kv::IndexScanReply>> index_page(rt::Cx& cx, Router& router, WatchClient& watches,
                                                 kv::IndexScanRequest request, uint64_t listed_at);
+// Like index_page, but of the store as it is now. It holds no revision.
+rt::Task<Result<kv::IndexScanReply>> latest_index_page(rt::Cx& cx, Router& router,
+                                                       kv::IndexScanRequest request, uint64_t listed_at);
 
 }  // namespace aspen::node

@@ -107,6 +107,9 @@ class RequestStreams::Shared : public std::enable_shared_from_this<Shared> {
     }
     Request& request = asked->request;
     if (request.kind == RequestKind::members) request.version = stream.version();
+    // Such a client can decode only cut entries.
+    if (request.kind == RequestKind::index_scan && stream.version() < kv::kClusterVersionWholeIndexes)
+      request.body.push_back('\1');  // IndexScanRequest::cut
 
     const bool writes = request.kind == RequestKind::write;
     const ShareHold& ticket = writes ? from->writes : stream.connection().requests;

@@ -532,8 +532,13 @@ rt::Task<Result<QuotaList>> Router::quotas(rt::Cx& cx) {
 }
 
 rt::Task<Result<kv::IndexScanReply>> Router::scan(rt::Cx& cx, kv::IndexScanRequest scan) {
-  ASPEN_CO_TRY(Bytes reply, co_await call(cx, {.kind = RequestKind::index_scan, .body = kv::encode(scan)}));
-  co_return kv::decode_index_scan_reply(reply);
+  for (;; scan.cut = false) {  // an older member gives the entries that its release has
+    Request request{.kind = RequestKind::index_scan, .body = kv::encode(scan)};
+    if (scan.cut) request.version = kv::kCutScansVersion;
+    const Result<Bytes> reply = co_await call(cx, std::move(request));
+    if (reply) co_return kv::decode_index_scan_reply(*reply);
+    if (!scan.cut || reply.error().code != Code::UNSUPPORTED) co_return std::unexpected(reply.error());
+  }
 }
 
 rt::Task<Result<kv::IndexList>> Router::indexes(rt::Cx& cx) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/buggify.h"
+#include "core/base/loss.h"
 #include "core/base/mutant.h"
 #include "core/kv/index_limits.h"
 #include "core/kv/limits.h"
@@ -456,12 +457,13 @@ void Service::answer(const Caller& caller, const Request& request, Respond respo
     auto asked = kv::decode_index_scan_request(request.body);
     if (!asked) return respond(failure(asked.error()));
     auto warm_up = [this, asked = *asked] { return replica_.machine().warm_up(asked); };
-    auto step = [this, asked = *std::move(asked), caller](const store::Reader* rows,
-                                                          size_t marks_max) -> std::optional<Result<Bytes>> {
+    auto step = [this, asked = *std::move(asked), caller](
+                    const store::Reader* rows, size_t marks_max) mutable -> std::optional<Result<Bytes>> {
       auto reply = scan(caller, asked, marks_max, rows);
       if (!reply) return std::unexpected(std::move(reply).error());
-      if (reply->entries.empty() && reply->more) return std::nullopt;
-      return kv::encode(*reply);
+      if (!reply->entries.empty() || !reply->more) return kv::encode(*reply);
+      (asked.reverse ? asked.end : asked.start) = std::move(reply->continuation);
+      return std::nullopt;
     };
     answer_in_steps({std::move(step), std::move(warm_up), std::move(respond)});
   } else if (request.kind == RequestKind::get) {
@@ -682,7 +684,15 @@ Result<kv::IndexScanReply> Service::scan(const Caller& caller, const kv::IndexSc
   Result<kv::IndexScanReply> reply = replica_.machine().scan(request, marks_max, rows);
   if (index != nullptr && index->cut_from && replica_.machine().indexes().wants_whole()) {
     const Result<> raised = replica_.version().require(kv::kClusterVersionWholeIndexes);
-    if (!reply && !raised && raised.error().code == Code::UNAVAILABLE) return std::unexpected(raised.error());
+    if (reply || raised) return reply;
+    if (raised.error().code == Code::UNAVAILABLE) return std::unexpected(raised.error());
+    // This scan worked before the upgrade began.
+    if (raised.error().code == Code::UNSUPPORTED && reply.error().code == Code::LIMIT_EXCEEDED) {
+      report_loss("a scan leaves out large values until the upgrade is finished: {}", reply.error().message);
+      kv::IndexScanRequest cut = request;
+      cut.cut = true;
+      return replica_.machine().scan(cut, marks_max, rows);
+    }
   }
   return reply;
 }

@@ -1,5 +1,6 @@
 #include "core/node/node.h"
 
+#include "core/base/defaults_gen.h"
 #include "core/kv_service/directories.h"
 #include "core/kv_service/list_pages.h"
 #include "core/kv_service/range_eraser.h"
@@ -224,6 +225,8 @@ Node::OperationId Node::range(kv::RangeRequest range, Freshness freshness, Durat
   return submit_on<kv::RangeReply>(
       label, "range", timeout, std::move(done),
       [range = std::move(range), freshness, listed_at](const Target& to, rt::Cx& cx) mutable {
+        if (reads_latest_pages(to.engine.options().defaults))
+          return to.store.router->range(cx, std::move(range), freshness);
         return range_page(cx, *to.store.router, std::move(range), freshness, listed_at);
       });
 }
@@ -248,6 +251,10 @@ Node::OperationId Node::scan(kv::IndexScanRequest scan, DurationNs timeout, Done
   return submit<kv::IndexScanReply>(
       "index scan", timeout, std::move(done),
       [scan = std::move(scan), listed_at](const Target& to, rt::Cx& cx) mutable {
+        const Defaults release = to.engine.options().defaults;
+        scan.cut = std::string_view(release.value(defaults::kLargeIndexed)) == "omit";
+        if (reads_latest_pages(release))
+          return latest_index_page(cx, *to.store.router, std::move(scan), listed_at);
         return index_page(cx, *to.store.router, to.store.watches->client(), std::move(scan), listed_at);
       });
 }

@@ -1,6 +1,7 @@
 #include "core/node/store_door.h"
 
 #include "core/base/codes.h"
+#include "core/base/defaults_gen.h"
 #include "core/base/utf8.h"
 #include "core/module/progress.h"
 #include "core/modules/stores/limits.h"
@@ -181,7 +182,7 @@ void StoreDoor::find_store() {
 void StoreDoor::start(std::unique_ptr<Operation> operation) {
   Engine& engine = *engine_;
   if (view_ != nullptr && view_->ended) return finish(*operation, std::unexpected(view_->why));
-  const auto [name, id, timeout, counts] = operation->submission;
+  auto [name, id, timeout, counts] = operation->submission;
   try {
     operation->prepare(*target_, id);
   } catch (...) {
@@ -189,6 +190,9 @@ void StoreDoor::start(std::unique_ptr<Operation> operation) {
   }
   rt::Region& region = *target_->store.operations;
   const TimeNs now = region.executor().now();
+  if (timeout == module::kWhileProgressing &&
+      std::string_view(engine.options().defaults.value(defaults::kLongOperations)) == "whole")
+    timeout = module::kStepTimeout;
   auto join = region.spawn(
       name,
       [&target = *target_, &running = *operation](rt::Cx& cx) {
