@@ -16,11 +16,11 @@ std::vector<Bytes> list_of(Bytes data) {
 
 class ChannelModule final : public Channels {
  public:
-  ChannelModule(const module::Context& context, mesh::Mesh& mesh, Role role, Defaults defaults)
+  ChannelModule(const module::Context& context, mesh::Mesh& mesh, Role role)
       : role_(role),
         mesh_(mesh),
         self_(context.identity.id()),
-        defaults_(defaults),
+        defaults_(context.defaults),
         policies_(context, mesh,
                   [this](bool changed) {
                     publisher_.on_policies_read(changed);
@@ -222,9 +222,8 @@ Intake& intake_of(Channels& channels) {
   return static_cast<ChannelModule&>(channels).intake();
 }
 
-std::unique_ptr<Channels> Channels::make(const module::Context& context, mesh::Mesh& mesh, Role role,
-                                         Defaults defaults) {
-  return std::make_unique<ChannelModule>(context, mesh, role, defaults);
+std::unique_ptr<Channels> Channels::make(const module::Context& context, mesh::Mesh& mesh, Role role) {
+  return std::make_unique<ChannelModule>(context, mesh, role);
 }
 
 }  // namespace aspen::channel

@@ -20,8 +20,7 @@ struct Role {
 
 class Channels : public module::Module {
  public:
-  static std::unique_ptr<Channels> make(const module::Context& context, mesh::Mesh& mesh, Role role,
-                                        Defaults defaults);
+  static std::unique_ptr<Channels> make(const module::Context& context, mesh::Mesh& mesh, Role role);
 
   // Completes when the messages are queued for every subscriber. After an error none of them is queued.
   virtual module::Ordered<> publish_with(std::string channel, std::vector<Bytes> messages,

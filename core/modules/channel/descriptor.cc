@@ -53,8 +53,7 @@ module::Made make_module(const module::Wiring& wiring) {
   const bool embedded = wiring.node.options().mode == node::Mode::embedded;
   const bool reopened = wiring.node.reopened() && !embedded;
   return Channels::make(wiring.context, wiring.get<mesh::Mesh>(),
-                        {wiring.node.holds_default_store(), reopened, embedded},
-                        wiring.node.options().defaults);
+                        {wiring.node.holds_default_store(), reopened, embedded});
 }
 
 }  // namespace

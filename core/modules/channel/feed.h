@@ -4,6 +4,7 @@
 #include <deque>
 #include <list>
 
+#include "core/base/defaults.h"
 #include "core/base/loss.h"
 #include "core/modules/channel/pattern_trie.h"
 #include "core/modules/channel/payload.h"
@@ -73,8 +74,11 @@ struct Feeds {
   PatternTrie<Feed*> routes;
   std::list<Orphan> orphans;
   Vacancies vacancies;
-  bool alone = false;    // the publisher reaches no member, so that all others look failed
-  bool changed = false;  // since Router::rebalance
+  Defaults release;
+  bool skips_silent = false;    // the rule `silent_subscribers`
+  bool keeps_vacancies = true;  // the rule `vacant_groups`
+  bool alone = false;           // the publisher reaches no member, so that all others look failed
+  bool changed = false;         // since Router::rebalance
   // A reliable message was given up. The next flush fails with this.
   std::optional<Error> loss;
   // The same for a flush that waits for acknowledgements.

@@ -2,6 +2,8 @@
 
 #include "core/base/assert.h"
 #include "core/base/buggify.h"
+#include "core/base/conflict.h"
+#include "core/base/defaults_gen.h"
 #include "core/base/mutant.h"
 #include "core/base/utf8.h"
 
@@ -122,7 +124,8 @@ void Outbox::add(const std::string& pattern, const Terms& terms, uint64_t start)
 
 void Outbox::unroute(Feed& feed) {
   all_.routes.erase(feed.pattern, &feed);
-  if (feed.terms.redelivers() && !expired_ && !ASPEN_MUTANT("channel-closed-group-is-forgotten"))
+  if (feed.terms.redelivers() && !expired_ && all_.keeps_vacancies &&
+      !ASPEN_MUTANT("channel-closed-group-is-forgotten"))
     all_.vacancies.on_left(feed.terms.group, feed.pattern);
 }
 
@@ -187,12 +190,14 @@ uint64_t Outbox::tell_tail(uint64_t subscription) {
 
 void Outbox::note_group_losses(uint64_t sequence) {
   for (auto& [subscription, feed] : feeds_) {
-    if (!feed.has_rivals || feed.reliable || feed.lossy() || left_) continue;
+    if (!feed.has_rivals || feed.reliable || feed.lossy() || left_ || all_.skips_silent) continue;
     const auto lost = std::ranges::count_if(feed.queue, [&](const Feed::Entry& entry) {
       return entry.position > feed.reported && entry.payload->sequence <= sequence;
     });
     if (lost == 0) continue;
     feed.reported = feed.position;
+    warn_of_conflict(all_.release, defaults::kSilentSubscribers,
+                     "a flush fails for a silent subscriber of an ordered queue group");
     Feeds::lose(all_.loss,
                 fmt::format("node {} of queue group {} stopped answering, and may lack {} message{}; a "
                             "reliable group would get them again",

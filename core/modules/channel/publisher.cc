@@ -25,7 +25,7 @@ Publisher::Publisher(const module::Context& context, mesh::Mesh& mesh, PolicySto
     : context_(context),
       mesh_(mesh),
       policies_(policies),
-      router_(policies.table(), *mesh.peer(context.identity.id())),
+      router_(policies.table(), *mesh.peer(context.identity.id()), context.defaults),
       retry_(context.executor, [this] { schedule(); }),
       expiry_(context.executor, [this] { expire(); }) {}
 

@@ -1,5 +1,7 @@
 #include "core/modules/channel/router.h"
 
+#include "core/base/conflict.h"
+#include "core/base/defaults_gen.h"
 #include "core/base/mutant.h"
 
 namespace aspen::channel {
@@ -25,6 +27,13 @@ size_t Publication::cost() const {
 Outbox* Router::find(const NodeId& node) {
   const auto found = outboxes_.find(node);
   return found == outboxes_.end() ? nullptr : &found->second;
+}
+
+Router::Router(const PolicyTable& policies, const mesh::Peer& self, Defaults release)
+    : policies_(policies), self_(self) {
+  feeds_.release = release;
+  feeds_.skips_silent = std::string_view(release.value(defaults::kSilentSubscribers)) == "skip";
+  feeds_.keeps_vacancies = std::string_view(release.value(defaults::kVacantGroups)) == "keep";
 }
 
 void Router::update(const mesh::Change& change, TimeNs now) {
@@ -284,8 +293,8 @@ Result<bool> Router::flushed(uint64_t sequence, Flush level, TimeNs now) {
   const Outbox* failed = nullptr;
   const Outbox* unreached = nullptr;
   for (const auto& [node, outbox] : outboxes_) {
-    if (level != Flush::live_nodes && outbox.seems_alive() && outbox.lacks(sequence) &&
-        !ASPEN_MUTANT("channel-flush-skips-unreached")) {
+    if (level != Flush::live_nodes && !feeds_.skips_silent && outbox.seems_alive() &&
+        outbox.lacks(sequence) && !ASPEN_MUTANT("channel-flush-skips-unreached")) {
       // For a reliable subscription it waits as long as the node lives.
       if (outbox.live() && !outbox.out_of_reach(now)) return false;
       unreached = &outbox;
@@ -296,6 +305,8 @@ Result<bool> Router::flushed(uint64_t sequence, Flush level, TimeNs now) {
   }
   if (level == Flush::live_nodes) return true;
   if (unreached != nullptr && failed == nullptr) {
+    warn_of_conflict(feeds_.release, defaults::kSilentSubscribers,
+                     "a flush fails for a subscriber out of reach");
     return std::unexpected(Error(
         Code::UNAVAILABLE, Applied::MAYBE,
         fmt::format("node {} subscribes, and this node cannot reach it{}", unreached->node().short_string(),

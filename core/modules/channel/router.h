@@ -44,7 +44,7 @@ enum class Flush : uint8_t { live_nodes, received, handled, handled_by_all };
 class Router {
  public:
   // Both outlive the router.
-  Router(const PolicyTable& policies, const mesh::Peer& self) : policies_(policies), self_(self) {}
+  Router(const PolicyTable& policies, const mesh::Peer& self, Defaults release = {});
 
   // Follows the catalog. For a peer that is not routed yet, `change` needs no offers.
   void update(const mesh::Change& change, TimeNs now);

@@ -1,4 +1,6 @@
 // The part of Router that serves queue groups.
+#include "core/base/conflict.h"
+#include "core/base/defaults_gen.h"
 #include "core/base/mutant.h"
 #include "core/base/utf8.h"
 #include "core/modules/channel/router.h"
@@ -43,7 +45,7 @@ void Router::move_untold(TimeNs now) {
   for (auto& [node, outbox] : outboxes_) {
     if (outbox.liveness() != net::Liveness::unreachable || outbox.bytes() == 0) continue;
     for (const auto& [subscription, feed] : outbox.feeds()) {
-      if (feed.terms.group.empty() || !feed.has_rivals) continue;
+      if (feed.terms.group.empty() || !feed.has_rivals || (feeds_.skips_silent && !feed.reliable)) continue;
       const auto has_taker = [&](const Payload& payload) {
         const Feed* member = successor(feed.terms.group, payload, now);
         return member != nullptr && member->outbox.liveness() == net::Liveness::answering;
@@ -92,7 +94,11 @@ void Router::redeliver(TimeNs now) {
       stuck = &*it++;
     }
   }
-  feeds_.vacancies.hand_out(pass_on);
+  feeds_.vacancies.hand_out([&](const std::string& group, const SharedPayload& payload) {
+    warn_of_conflict(feeds_.release, defaults::kVacantGroups,
+                     "a queue group gets messages from when it had no subscriber");
+    return pass_on(group, payload);
+  });
   expire_orphans(now);
 }
 
