@@ -210,7 +210,7 @@ module::Ordered<std::vector<Submitted>> Jobs::submit(const std::string& kind, st
   const auto send = [&]() -> Result<module::Ordered<board::Outcome>> {
     for (const Bytes& payload : payloads) ASPEN_CHECK(check_readable("the payload", payload, json));
     board::Submit submit{std::move(payloads), json, {}, options.delay, options.dedup_id};
-    ASPEN_TRY(submit.policy, policy_of(options));
+    ASPEN_TRY(submit.policy, policy_of(options, context_.defaults));
     ASPEN_CHECK(check_duration("delay", options.delay));
     if (!options.dedup_id.empty()) ASPEN_CHECK(module::check_name("deduplication id", options.dedup_id));
     for (const std::string& id : options.after) {

@@ -1,5 +1,6 @@
 #include "core/modules/jobs/policy.h"
 
+#include "core/base/defaults_gen.h"
 #include "core/base/json_field.h"
 #include "core/module/access.h"
 
@@ -28,7 +29,11 @@ Result<> check_readable(const char* what, BytesView data, bool json) {
   return json ? check_json_depth(what, data) : Result<>();
 }
 
-Result<board::Policy> check_policy(const HookOptions& options) {
+bool keeps_failures_briefly(Defaults release) {
+  return std::string_view(release.value(defaults::kFailedJobs)) == "day";
+}
+
+Result<board::Policy> check_policy(const HookOptions& options, Defaults release) {
   if (options.priority < -board::kPriorityMax || options.priority > board::kPriorityMax) {
     return fail(Code::INVALID_ARGUMENT, "the priority is {}; it must be -{} to {}", options.priority,
                 board::kPriorityMax, board::kPriorityMax);
@@ -45,7 +50,8 @@ Result<board::Policy> check_policy(const HookOptions& options) {
                        options.retention != 0 ? options.retention : board::kRetentionDefault};
   if (options.attempts_max != 0 && !policy.states_attempts())
     policy.backoff = std::min(policy.backoff + 1, board::kDurationMax - 1);
-  if (options.retention != 0 && !policy.states_retention()) ++policy.retention;
+  if ((options.retention != 0 || keeps_failures_briefly(release)) && !policy.states_retention())
+    ++policy.retention;
   return policy;
 }
 

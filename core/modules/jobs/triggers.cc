@@ -62,7 +62,7 @@ rt::Task<Result<>> Jobs::set_schedule(rt::Cx& cx, std::string kind, std::string 
       .zone_name = options.every == 0 && options.time_zone.empty() ? "UTC" : options.time_zone,
       .missed = static_cast<board::Missed>(missed - std::begin(kMissedNames)),
       .payload = {std::move(payload), json}};
-  ASPEN_CO_TRY(plan.policy, policy_of(options));
+  ASPEN_CO_TRY(plan.policy, policy_of(options, context_.defaults));
   if (plan.every == 0) {
     ASPEN_CO_TRY(plan.cron, cron_in_zone(options.cron, plan.zone_name, cx.env().wall_now()));
   }
@@ -117,7 +117,7 @@ rt::Task<Result<>> Jobs::set_hook(rt::Cx& cx, std::string kind, std::string name
   if (members && !prefix.empty())
     co_return aspen::fail(Code::INVALID_ARGUMENT, "a hook watches either a prefix or the members");
   if (!prefix.empty()) ASPEN_CO_CHECK(kv::validate_key(prefix));
-  ASPEN_CO_TRY(const board::Policy policy, check_policy(options));
+  ASPEN_CO_TRY(const board::Policy policy, check_policy(options, context_.defaults));
   const Bytes key = hook_key(kind, name);
   for (bool written = false;;) {
     ASPEN_CO_TRY(const kv::GetReply got, co_await context_.store->get(cx, {key}));

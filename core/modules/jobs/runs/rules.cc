@@ -3,6 +3,7 @@
 #include "core/base/defaults_gen.h"
 #include "core/base/mutant.h"
 #include "core/modules/jobs/limits.h"
+#include "core/modules/jobs/policy.h"
 
 namespace aspen::jobs {
 
@@ -21,12 +22,17 @@ RunRules RunRules::of(const WorkerOptions& options, Defaults release) {
                  .retries_for_long = options.retry_for != 0,
                  .states_policy = options.step_policy.empty() ? has_terms : options.step_policy == "retry",
                  .cancel_grace = options.step_cancel_grace,
-                 .stops_steps = has_policy};
+                 .stops_steps = has_policy,
+                 .keeps_failures_briefly = jobs::keeps_failures_briefly(release)};
   if (rules.states_policy || has_policy) rules.step_policy = options.steps();
   return rules;
 }
 
 void RunRules::complete(Command& command) const {
+  if (keeps_failures_briefly && (command.kind == CommandKind::start || command.kind == CommandKind::child)) {
+    if (!command.options) command.options.emplace();
+    if (command.options->retention == 0) command.options->retention = board::kRetentionDefault;
+  }
   if (command.kind != CommandKind::step) return;
   if (!command.options && step_policy && !ASPEN_MUTANT("run-step-lacks-policy")) {
     command.options = step_policy;

@@ -16,6 +16,7 @@ struct RunRules {
   bool states_policy = false;                   // the worker does
   DurationNs cancel_grace = 0;                  // likewise, for all steps
   bool stops_steps = false;                     // a cancel does, unless they have a compensation
+  bool keeps_failures_briefly = false;          // of its children
 
   static RunRules of(const WorkerOptions& options, Defaults release);
   // Gives a step what it does not state.

@@ -96,7 +96,7 @@ module::Ordered<StepState> Worker::start_child(uint64_t token, const std::string
   const auto check = [&]() -> Result<> {
     ASPEN_CHECK(module::check_name("job kind", kind));
     ASPEN_CHECK(services_.context.identity.membership.require(crypto::Permission::job, kind));
-    ASPEN_TRY(spawn.policy, check_policy(options));
+    ASPEN_TRY(spawn.policy, check_policy(options, defaults_));
     ASPEN_CHECK(check_readable("the payload", spawn.payload.data, spawn.payload.json));
     return check_payload(spawn.payload.data.size());
   };
