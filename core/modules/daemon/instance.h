@@ -151,6 +151,7 @@ class Instance : public std::enable_shared_from_this<Instance> {
 
   // instance_quarantine.cc: keeping and retrying failed work.
   rt::Task<Result<bool>> keeps_work(rt::Cx& cx);
+  bool drops_failures() const;
   rt::Task<Result<>> keep(rt::Cx& cx, std::vector<Quarantined> rows);
   bool has_failed(uint64_t through) const;
   rt::Task<Result<>> keep_failed(rt::Cx& cx);

@@ -80,8 +80,9 @@ rt::Task<Result<Error>> Instance::quarantine(rt::Cx& cx, Suspect suspect, std::s
   const std::string error = fmt::format("{} crashed on event {}, which is now in its quarantine: {}",
                                         label(name_), suspect.position, reason);
   ASPEN_CO_TRY(const bool tallies, co_await keeps_work(cx));
-  ASPEN_CO_TRY(const bool moved, co_await storage_.quarantine(
-                                     cx, owner_, {.suspect = suspect, .reason = reason}, error, tallies));
+  ASPEN_CO_TRY(const bool moved,
+               co_await storage_.quarantine(cx, owner_, {.suspect = suspect, .reason = reason}, error,
+                                            tallies, drops_failures()));
   if (moved) {
     ++from_.record.quarantined;
     ++services_.totals.quarantined;

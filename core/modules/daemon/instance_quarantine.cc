@@ -3,7 +3,9 @@
 // Invariants: an input is copied after its outcome is stored, and before a checkpoint includes it. So a
 // replay finds any that is missing, and the Tally skips the others. A volatile daemon has no outcomes, and
 // its quarantine can be ahead of its state. So it skips the inputs that are in its quarantine.
+#include "core/base/conflict.h"
 #include "core/base/crc32c.h"
+#include "core/base/defaults_gen.h"
 #include "core/base/loss.h"
 #include "core/base/printable.h"
 #include "core/modules/daemon/instance.h"
@@ -18,9 +20,18 @@ rt::Task<Result<bool>> Instance::keeps_work(rt::Cx& cx) {
   }
 }
 
+bool Instance::drops_failures() const {
+  return std::string_view(services_.node.defaults.value(defaults::kFailedEvents)) == "drop";
+}
+
 rt::Task<Result<>> Instance::keep(rt::Cx& cx, std::vector<Quarantined> rows) {
   const char* what = rows.back().to ? "outputs" : "events";
   const std::string reason = printable_message(rows.back().reason);
+  if (drops_failures()) {
+    if (rows.back().to)
+      report_loss("{} dropped {} of its outputs. The last: {}", label(name_), rows.size(), reason);
+    co_return Result<>();
+  }
   ASPEN_CO_TRY(const bool able, co_await keeps_work(cx));
   if (!able) {
     report_loss("{} dropped {} of its {}; upgrade all members to keep them. The last: {}", label(name_),
@@ -42,6 +53,8 @@ rt::Task<Result<>> Instance::keep(rt::Cx& cx, std::vector<Quarantined> rows) {
   services_.totals.quarantined += added;
   report_loss("{} set {} of its {} aside; see `aspen daemon quarantine`. The last: {}", label(name_), added,
               what, reason);
+  warn_of_conflict(services_.node.defaults, defaults::kFailedEvents,
+                   "failed events and outputs of daemons count against the quota until they are discarded");
   co_return Result<>();
 }
 

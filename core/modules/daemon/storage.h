@@ -127,9 +127,9 @@ class Storage {
   rt::Task<Result<>> truncate(rt::Cx& cx, Owner owner, CheckpointId current, uint64_t last_number);
   rt::Task<Result<>> erase_log(rt::Cx& cx, Owner owner, uint64_t first);
   // Moves the input from the log to the quarantine, and leaves `error` in its place. False if it is not
-  // logged. `tallies`: check_keeps_work() passes.
-  rt::Task<Result<bool>> quarantine(rt::Cx& cx, Owner owner, Quarantined row, std::string error,
-                                    bool tallies);
+  // logged. `tallies`: check_keeps_work() passes. `is_capped`: only the latest kQuarantineEventsMax stay.
+  rt::Task<Result<bool>> quarantine(rt::Cx& cx, Owner owner, Quarantined row, std::string error, bool tallies,
+                                    bool is_capped);
   // Adds inputs, or outputs of one queue, to the quarantine, in order. Skips those that it has had before.
   // Returns Record::quarantined. Errors: BACKPRESSURE at kSettledQueuesMax.
   rt::Task<Result<uint64_t>> keep(rt::Cx& cx, Owner owner, const std::vector<Quarantined>& rows);

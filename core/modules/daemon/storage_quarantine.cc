@@ -89,7 +89,7 @@ rt::Task<Result<>> Storage::check_keeps_work(rt::Cx& cx) {
 }
 
 rt::Task<Result<bool>> Storage::quarantine(rt::Cx& cx, Owner owner, Quarantined row, std::string error,
-                                           bool tallies) {
+                                           bool tallies, bool is_capped) {
   for (bool marks_name = true;;) {
     ASPEN_CO_TRY(Stored stored, co_await read_record(cx));
     ASPEN_CO_TRY(std::optional<Batch> batch, co_await find_batch(cx, row.suspect.position));
@@ -110,6 +110,8 @@ rt::Task<Result<bool>> Storage::quarantine(rt::Cx& cx, Owner owner, Quarantined 
     move.then.push_back(erase_prefix_op(key(module::Area::daemon_input, {batch->first})));
     put_batch(move, *batch);
     put_quarantined(move, row);
+    if (is_capped && row.id > kQuarantineEventsMax)
+      move.then.push_back(erase_quarantined(row.id - kQuarantineEventsMax));
     if (marks_name)
       move.then.push_back(
           {.key = key(kQuarantine), .value = tallies ? codec::encode(tally) : "", .nested = {}});

@@ -1,6 +1,7 @@
 #include "core/modules/fleet/controller.h"
 
 #include "core/base/assert.h"
+#include "core/base/defaults_gen.h"
 #include "core/modules/daemon/control.h"
 #include "core/modules/daemon/placement/shutdown.h"
 #include "core/modules/fleet/relations.h"
@@ -67,7 +68,8 @@ rt::Task<Result<TimeNs>> Controller::reconcile(rt::Cx& cx) {
   const bool follows = group.spec.tree && supervisor_ && supervisor_->failure().empty();
   const auto built = std::exchange(built_for_, {term_, group.revision});
   if (built.first != term_ || (built.second != group.revision && !follows))
-    supervisor_.emplace(group, cx.env().random_u64(), cx.now() + rt::skipped_time());
+    supervisor_.emplace(group, cx.env().random_u64(), cx.now() + rt::skipped_time(),
+                        std::string_view(services_.node.defaults.value(defaults::kBadRequests)) == "excuse");
 
   Edit edit = guarded(group);
   if (!ASPEN_MUTANT("fleet-keeps-removed-child") && drop_removed(group, edit)) {

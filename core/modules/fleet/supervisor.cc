@@ -41,8 +41,9 @@ std::vector<size_t> succeeded_jobs(const Group& group, const Slot& slot) {
 
 }  // namespace
 
-Supervisor::Supervisor(const Group& group, uint64_t seed, TimeNs now)
+Supervisor::Supervisor(const Group& group, uint64_t seed, TimeNs now, bool excuses_messages)
     : Supervisor(group.spec.options, 0, seed, now) {
+  excuses_messages_ = excuses_messages;
   adopt(group, layout_of(group));
   failure_ = group.spec.failure;
   finished_ = !failure_.empty();
@@ -220,7 +221,7 @@ bool Supervisor::compare_nested(const Group& group, const Layout& layout, const 
   child.nested.reset();
   child.expect = Expect::down;
   child.blocks_next = is_grouped();
-  feed(Supervision::Exited{key, reason, key_ != 0 || !by_message_});
+  feed(Supervision::Exited{key, reason, !excuses_messages_ || !by_message_});
   return true;
 }
 
@@ -239,8 +240,8 @@ void Supervisor::exited(const Group& group, const Slot& slot) {
   actor::ExitReason reason;
   if (should_restart(group, index)) reason = actor::ExitReason::error({code::REMOTE_ERROR, exit_text(exit)});
   if (at_fault) by_message_ = exit.is_by_message();
-  feed(Supervision::Exited{slot.node.key, reason, supervises && at_fault && (key_ != 0 || !by_message_),
-                           at_fault});
+  feed(Supervision::Exited{slot.node.key, reason,
+                           supervises && at_fault && (!excuses_messages_ || !by_message_), at_fault});
 }
 
 void Supervisor::renew_with(uint64_t failed) {

@@ -32,8 +32,8 @@ class Supervisor {
     size_t member;
   };
 
-  // Requires: group.check() passes.
-  Supervisor(const Group& group, uint64_t seed, TimeNs now);
+  // Requires: group.check() passes. `excuses_messages`: a crash that a message caused does not count.
+  Supervisor(const Group& group, uint64_t seed, TimeNs now, bool excuses_messages = true);
 
   // Requires: `group` has the constructor's spec, but for children that its Tree has gained or lost.
   std::vector<Action> step(const Group& group, TimeNs now);
@@ -82,6 +82,7 @@ class Supervisor {
   TimeNs now_;
   std::map<uint64_t, Child> children_;  // by key
   bool has_children_ = false;           // it has had some, so further ones were added while it ran
+  bool excuses_messages_ = false;       // only the outermost one may
   bool by_message_ = false;             // a message caused the latest exit that it counted
   bool finished_ = false;
   std::string failure_;
