@@ -33,15 +33,29 @@ type releaseDefaults struct {
 	failedJobs        string
 	failedEvents      string
 	badRequests       string
+	closedStream      string
+	abandonedStreams  string
+	drainGrace        string
+	badTraceparent    string
+	silentCalls       string
+	protobufJson      string
+	droppedNodes      string
+	subscriberContext string
+	poolContext       string
+	exitOrder         string
+	rerunCells        string
+	lateClose         string
+	threadErrors      string
+	lossLines         string
 }
 
-var unstatedDefaults = releaseDefaults{false, "all", "none", "compensate", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "skip", "keys", false, false, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse"}
+var unstatedDefaults = releaseDefaults{false, "all", "none", "compensate", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "skip", "keys", false, false, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "stderr"}
 
 var defaultsByRelease = map[string]releaseDefaults{
-	"0.2": {false, "names", "none", "compensate", "raise", "warn", "fields", "json", "unwind", "local", "0", "same_kind", "default", "members", "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "count"},
-	"0.3": {false, "all", "none", "compensate", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "count"},
-	"0.4": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse"},
-	"0.5": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse"},
+	"0.2": {false, "names", "none", "compensate", "raise", "warn", "fields", "json", "unwind", "local", "0", "same_kind", "default", "members", "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "count", "end", "keep", "fixed", "refuse", "fail", "plain", "close", "shared", "inherit", "import", "keep", "return", "system", "silent"},
+	"0.3": {false, "all", "none", "compensate", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "count", "end", "keep", "fixed", "refuse", "fail", "plain", "close", "shared", "inherit", "import", "keep", "return", "system", "silent"},
+	"0.4": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "stderr"},
+	"0.5": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "stderr"},
 }
 
 var optionValues = map[string][]string{
@@ -70,4 +84,18 @@ var optionValues = map[string][]string{
 	"failed_jobs":        {"day", "fortnight"},
 	"failed_events":      {"drop", "keep"},
 	"bad_requests":       {"count", "excuse"},
+	"closed_stream":      {"end", "cancelled"},
+	"abandoned_streams":  {"keep", "release"},
+	"drain_grace":        {"fixed", "timeout"},
+	"bad_traceparent":    {"refuse", "drop"},
+	"silent_calls":       {"fail", "wait"},
+	"protobuf_json":      {"plain", "checked"},
+	"dropped_nodes":      {"close", "keep"},
+	"subscriber_context": {"shared", "own"},
+	"pool_context":       {"inherit", "clear"},
+	"exit_order":         {"import", "last"},
+	"rerun_cells":        {"keep", "replace"},
+	"late_close":         {"return", "wait"},
+	"thread_errors":      {"system", "overloaded"},
+	"loss_lines":         {"silent", "stderr"},
 }

@@ -42,6 +42,20 @@ inline constexpr Option kVacantGroups{"vacant_groups", {"discard", "discard", "k
 inline constexpr Option kFailedJobs{"failed_jobs", {"day", "day", "fortnight", "fortnight", "fortnight"}, {"day", "fortnight"}};
 inline constexpr Option kFailedEvents{"failed_events", {"drop", "drop", "keep", "keep", "keep"}, {"drop", "keep"}};
 inline constexpr Option kBadRequests{"bad_requests", {"count", "count", "excuse", "excuse", "excuse"}, {"count", "excuse"}};
-inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kStepPolicy, kOnError, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kRetryFor, kStrayCalls, kStore, kForward, kFailedMessages, kEmptyGroups, kChangedResend, kCovers, kInheritLifetime, kSourceThread, kListPages, kLargeIndexed, kLongOperations, kSilentSubscribers, kVacantGroups, kFailedJobs, kFailedEvents, kBadRequests};
+inline constexpr Option kClosedStream{"closed_stream", {"end", "end", "cancelled", "cancelled", "cancelled"}, {"end", "cancelled"}};
+inline constexpr Option kAbandonedStreams{"abandoned_streams", {"keep", "keep", "release", "release", "release"}, {"keep", "release"}};
+inline constexpr Option kDrainGrace{"drain_grace", {"fixed", "fixed", "timeout", "timeout", "timeout"}, {"fixed", "timeout"}};
+inline constexpr Option kBadTraceparent{"bad_traceparent", {"refuse", "refuse", "drop", "drop", "drop"}, {"refuse", "drop"}};
+inline constexpr Option kSilentCalls{"silent_calls", {"fail", "fail", "wait", "wait", "wait"}, {"fail", "wait"}};
+inline constexpr Option kProtobufJson{"protobuf_json", {"plain", "plain", "checked", "checked", "checked"}, {"plain", "checked"}};
+inline constexpr Option kDroppedNodes{"dropped_nodes", {"close", "close", "keep", "keep", "keep"}, {"close", "keep"}};
+inline constexpr Option kSubscriberContext{"subscriber_context", {"shared", "shared", "own", "own", "own"}, {"shared", "own"}};
+inline constexpr Option kPoolContext{"pool_context", {"inherit", "inherit", "clear", "clear", "clear"}, {"inherit", "clear"}};
+inline constexpr Option kExitOrder{"exit_order", {"import", "import", "last", "last", "last"}, {"import", "last"}};
+inline constexpr Option kRerunCells{"rerun_cells", {"keep", "keep", "replace", "replace", "replace"}, {"keep", "replace"}};
+inline constexpr Option kLateClose{"late_close", {"return", "return", "wait", "wait", "wait"}, {"return", "wait"}};
+inline constexpr Option kThreadErrors{"thread_errors", {"system", "system", "overloaded", "overloaded", "overloaded"}, {"system", "overloaded"}};
+inline constexpr Option kLossLines{"loss_lines", {"silent", "silent", "stderr", "stderr", "stderr"}, {"silent", "stderr"}};
+inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kStepPolicy, kOnError, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kRetryFor, kStrayCalls, kStore, kForward, kFailedMessages, kEmptyGroups, kChangedResend, kCovers, kInheritLifetime, kSourceThread, kListPages, kLargeIndexed, kLongOperations, kSilentSubscribers, kVacantGroups, kFailedJobs, kFailedEvents, kBadRequests, kClosedStream, kAbandonedStreams, kDrainGrace, kBadTraceparent, kSilentCalls, kProtobufJson, kDroppedNodes, kSubscriberContext, kPoolContext, kExitOrder, kRerunCells, kLateClose, kThreadErrors, kLossLines};
 
 }  // namespace aspen::defaults

@@ -32,6 +32,20 @@ class Defaults(NamedTuple):
     failed_jobs: str
     failed_events: str
     bad_requests: str
+    closed_stream: str
+    abandoned_streams: str
+    drain_grace: str
+    bad_traceparent: str
+    silent_calls: str
+    protobuf_json: str
+    dropped_nodes: str
+    subscriber_context: str
+    pool_context: str
+    exit_order: str
+    rerun_cells: str
+    late_close: str
+    thread_errors: str
+    loss_lines: str
 
 
 UNSTATED = Defaults(
@@ -63,6 +77,20 @@ UNSTATED = Defaults(
     failed_jobs="fortnight",
     failed_events="keep",
     bad_requests="excuse",
+    closed_stream="cancelled",
+    abandoned_streams="release",
+    drain_grace="timeout",
+    bad_traceparent="drop",
+    silent_calls="wait",
+    protobuf_json="checked",
+    dropped_nodes="keep",
+    subscriber_context="own",
+    pool_context="clear",
+    exit_order="last",
+    rerun_cells="replace",
+    late_close="wait",
+    thread_errors="overloaded",
+    loss_lines="stderr",
 )
 BY_RELEASE = {
     "0.2": Defaults(
@@ -94,6 +122,20 @@ BY_RELEASE = {
         failed_jobs="day",
         failed_events="drop",
         bad_requests="count",
+        closed_stream="end",
+        abandoned_streams="keep",
+        drain_grace="fixed",
+        bad_traceparent="refuse",
+        silent_calls="fail",
+        protobuf_json="plain",
+        dropped_nodes="close",
+        subscriber_context="shared",
+        pool_context="inherit",
+        exit_order="import",
+        rerun_cells="keep",
+        late_close="return",
+        thread_errors="system",
+        loss_lines="silent",
     ),
     "0.3": Defaults(
         strict=False,
@@ -124,6 +166,20 @@ BY_RELEASE = {
         failed_jobs="day",
         failed_events="drop",
         bad_requests="count",
+        closed_stream="end",
+        abandoned_streams="keep",
+        drain_grace="fixed",
+        bad_traceparent="refuse",
+        silent_calls="fail",
+        protobuf_json="plain",
+        dropped_nodes="close",
+        subscriber_context="shared",
+        pool_context="inherit",
+        exit_order="import",
+        rerun_cells="keep",
+        late_close="return",
+        thread_errors="system",
+        loss_lines="silent",
     ),
     "0.4": Defaults(
         strict=True,
@@ -154,6 +210,20 @@ BY_RELEASE = {
         failed_jobs="fortnight",
         failed_events="keep",
         bad_requests="excuse",
+        closed_stream="cancelled",
+        abandoned_streams="release",
+        drain_grace="timeout",
+        bad_traceparent="drop",
+        silent_calls="wait",
+        protobuf_json="checked",
+        dropped_nodes="keep",
+        subscriber_context="own",
+        pool_context="clear",
+        exit_order="last",
+        rerun_cells="replace",
+        late_close="wait",
+        thread_errors="overloaded",
+        loss_lines="stderr",
     ),
     "0.5": Defaults(
         strict=True,
@@ -184,6 +254,20 @@ BY_RELEASE = {
         failed_jobs="fortnight",
         failed_events="keep",
         bad_requests="excuse",
+        closed_stream="cancelled",
+        abandoned_streams="release",
+        drain_grace="timeout",
+        bad_traceparent="drop",
+        silent_calls="wait",
+        protobuf_json="checked",
+        dropped_nodes="keep",
+        subscriber_context="own",
+        pool_context="clear",
+        exit_order="last",
+        rerun_cells="replace",
+        late_close="wait",
+        thread_errors="overloaded",
+        loss_lines="stderr",
     ),
 }
 VALUES = {
@@ -212,4 +296,18 @@ VALUES = {
     "failed_jobs": ("day", "fortnight"),
     "failed_events": ("drop", "keep"),
     "bad_requests": ("count", "excuse"),
+    "closed_stream": ("end", "cancelled"),
+    "abandoned_streams": ("keep", "release"),
+    "drain_grace": ("fixed", "timeout"),
+    "bad_traceparent": ("refuse", "drop"),
+    "silent_calls": ("fail", "wait"),
+    "protobuf_json": ("plain", "checked"),
+    "dropped_nodes": ("close", "keep"),
+    "subscriber_context": ("shared", "own"),
+    "pool_context": ("inherit", "clear"),
+    "exit_order": ("import", "last"),
+    "rerun_cells": ("keep", "replace"),
+    "late_close": ("return", "wait"),
+    "thread_errors": ("system", "overloaded"),
+    "loss_lines": ("silent", "stderr"),
 }
