@@ -33,6 +33,13 @@ type releaseDefaults struct {
 	failedJobs        string
 	failedEvents      string
 	badRequests       string
+	lossChecks        string
+	stoppedEffects    string
+	stepOrder         string
+	replayErrors      string
+	retriedChildren   string
+	lastPoll          string
+	lostWaits         string
 	closedStream      string
 	abandonedStreams  string
 	drainGrace        string
@@ -49,13 +56,13 @@ type releaseDefaults struct {
 	lossLines         string
 }
 
-var unstatedDefaults = releaseDefaults{false, "all", "none", "compensate", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "skip", "keys", false, false, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "stderr"}
+var unstatedDefaults = releaseDefaults{false, "all", "none", "compensate", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "skip", "keys", false, false, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse", "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "stderr"}
 
 var defaultsByRelease = map[string]releaseDefaults{
-	"0.2": {false, "names", "none", "compensate", "raise", "warn", "fields", "json", "unwind", "local", "0", "same_kind", "default", "members", "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "count", "end", "keep", "fixed", "refuse", "fail", "plain", "close", "shared", "inherit", "import", "keep", "return", "system", "silent"},
-	"0.3": {false, "all", "none", "compensate", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "count", "end", "keep", "fixed", "refuse", "fail", "plain", "close", "shared", "inherit", "import", "keep", "return", "system", "silent"},
-	"0.4": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "stderr"},
-	"0.5": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "stderr"},
+	"0.2": {false, "names", "none", "compensate", "raise", "warn", "fields", "json", "unwind", "local", "0", "stay", "default", "members", "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "count", "all", "drop", "any", "fail", "replay", "final", "open", "end", "keep", "fixed", "refuse", "fail", "plain", "close", "shared", "inherit", "import", "keep", "return", "system", "silent"},
+	"0.3": {false, "all", "none", "compensate", "skip", "refuse", "stored", "typed", "drop", "durable", "0", "stay", "environment", "members", "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "count", "some", "drop", "fixed", "fail", "replay", "final", "open", "end", "keep", "fixed", "refuse", "fail", "plain", "close", "shared", "inherit", "import", "keep", "return", "system", "silent"},
+	"0.4": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse", "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "stderr"},
+	"0.5": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse", "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "stderr"},
 }
 
 var optionValues = map[string][]string{
@@ -84,6 +91,13 @@ var optionValues = map[string][]string{
 	"failed_jobs":        {"day", "fortnight"},
 	"failed_events":      {"drop", "keep"},
 	"bad_requests":       {"count", "excuse"},
+	"loss_checks":        {"some", "all"},
+	"stopped_effects":    {"drop", "keep"},
+	"step_order":         {"fixed", "any"},
+	"replay_errors":      {"fail", "pause"},
+	"retried_children":   {"replay", "rerun"},
+	"last_poll":          {"final", "repeat"},
+	"lost_waits":         {"open", "withdrawn"},
 	"closed_stream":      {"end", "cancelled"},
 	"abandoned_streams":  {"keep", "release"},
 	"drain_grace":        {"fixed", "timeout"},

@@ -19,13 +19,13 @@ inline constexpr Option kReplayChecks{"replay_checks", {"names", "all", "all", "
 inline constexpr Option kStepPolicy{"step_policy", {"none", "none", "none", "retry", "retry"}, {"none", "retry"}};
 inline constexpr Option kOnError{"on_error", {"compensate", "compensate", "compensate", "pause", "pause"}, {"compensate", "pause"}};
 inline constexpr Option kBadSignals{"bad_signals", {"raise", "skip", "skip", "skip", "skip"}, {"raise", "skip"}};
-inline constexpr Option kLossyValues{"lossy_values", {"warn", "warn", "warn", "refuse", "refuse"}, {"warn", "refuse"}};
-inline constexpr Option kActorState{"actor_state", {"fields", "attributes", "attributes", "attributes", "attributes"}, {"fields", "attributes", "stored"}};
+inline constexpr Option kLossyValues{"lossy_values", {"warn", "refuse", "warn", "refuse", "refuse"}, {"warn", "refuse"}};
+inline constexpr Option kActorState{"actor_state", {"fields", "stored", "attributes", "attributes", "attributes"}, {"fields", "attributes", "stored"}};
 inline constexpr Option kStepValues{"step_values", {"json", "typed", "typed", "typed", "typed"}, {"json", "typed"}};
 inline constexpr Option kOnWait{"on_wait", {"unwind", "drop", "drop", "drop", "drop"}, {"unwind", "drop"}};
 inline constexpr Option kAsyncioSleep{"asyncio_sleep", {"local", "durable", "durable", "durable", "durable"}, {"local", "durable"}};
 inline constexpr Option kRetryFor{"retry_for", {"0", "0", "0", "600", "600"}, {"0", "600"}};
-inline constexpr Option kStrayCalls{"stray_calls", {"same_kind", "same_kind", "same_kind", "route", "route"}, {"stay", "same_kind", "route"}};
+inline constexpr Option kStrayCalls{"stray_calls", {"stay", "stay", "same_kind", "route", "route"}, {"stay", "same_kind", "route"}};
 inline constexpr Option kStore{"store", {"default", "environment", "environment", "environment", "environment"}, {"default", "environment"}};
 inline constexpr Option kForward{"forward", {"members", "members", "members", "all", "all"}, {"none", "members", "all"}};
 inline constexpr Option kFailedMessages{"failed_messages", {"drop", "drop", "drop", "retry", "retry"}, {"drop", "retry"}};
@@ -42,6 +42,13 @@ inline constexpr Option kVacantGroups{"vacant_groups", {"discard", "discard", "k
 inline constexpr Option kFailedJobs{"failed_jobs", {"day", "day", "fortnight", "fortnight", "fortnight"}, {"day", "fortnight"}};
 inline constexpr Option kFailedEvents{"failed_events", {"drop", "drop", "keep", "keep", "keep"}, {"drop", "keep"}};
 inline constexpr Option kBadRequests{"bad_requests", {"count", "count", "excuse", "excuse", "excuse"}, {"count", "excuse"}};
+inline constexpr Option kLossChecks{"loss_checks", {"all", "some", "all", "all", "all"}, {"some", "all"}};
+inline constexpr Option kStoppedEffects{"stopped_effects", {"drop", "drop", "keep", "keep", "keep"}, {"drop", "keep"}};
+inline constexpr Option kStepOrder{"step_order", {"any", "fixed", "any", "any", "any"}, {"fixed", "any"}};
+inline constexpr Option kReplayErrors{"replay_errors", {"fail", "fail", "pause", "pause", "pause"}, {"fail", "pause"}};
+inline constexpr Option kRetriedChildren{"retried_children", {"replay", "replay", "rerun", "rerun", "rerun"}, {"replay", "rerun"}};
+inline constexpr Option kLastPoll{"last_poll", {"final", "final", "repeat", "repeat", "repeat"}, {"final", "repeat"}};
+inline constexpr Option kLostWaits{"lost_waits", {"open", "open", "withdrawn", "withdrawn", "withdrawn"}, {"open", "withdrawn"}};
 inline constexpr Option kClosedStream{"closed_stream", {"end", "end", "cancelled", "cancelled", "cancelled"}, {"end", "cancelled"}};
 inline constexpr Option kAbandonedStreams{"abandoned_streams", {"keep", "keep", "release", "release", "release"}, {"keep", "release"}};
 inline constexpr Option kDrainGrace{"drain_grace", {"fixed", "fixed", "timeout", "timeout", "timeout"}, {"fixed", "timeout"}};
@@ -56,6 +63,6 @@ inline constexpr Option kRerunCells{"rerun_cells", {"keep", "keep", "replace", "
 inline constexpr Option kLateClose{"late_close", {"return", "return", "wait", "wait", "wait"}, {"return", "wait"}};
 inline constexpr Option kThreadErrors{"thread_errors", {"system", "system", "overloaded", "overloaded", "overloaded"}, {"system", "overloaded"}};
 inline constexpr Option kLossLines{"loss_lines", {"silent", "silent", "stderr", "stderr", "stderr"}, {"silent", "stderr"}};
-inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kStepPolicy, kOnError, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kRetryFor, kStrayCalls, kStore, kForward, kFailedMessages, kEmptyGroups, kChangedResend, kCovers, kInheritLifetime, kSourceThread, kListPages, kLargeIndexed, kLongOperations, kSilentSubscribers, kVacantGroups, kFailedJobs, kFailedEvents, kBadRequests, kClosedStream, kAbandonedStreams, kDrainGrace, kBadTraceparent, kSilentCalls, kProtobufJson, kDroppedNodes, kSubscriberContext, kPoolContext, kExitOrder, kRerunCells, kLateClose, kThreadErrors, kLossLines};
+inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kStepPolicy, kOnError, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kRetryFor, kStrayCalls, kStore, kForward, kFailedMessages, kEmptyGroups, kChangedResend, kCovers, kInheritLifetime, kSourceThread, kListPages, kLargeIndexed, kLongOperations, kSilentSubscribers, kVacantGroups, kFailedJobs, kFailedEvents, kBadRequests, kLossChecks, kStoppedEffects, kStepOrder, kReplayErrors, kRetriedChildren, kLastPoll, kLostWaits, kClosedStream, kAbandonedStreams, kDrainGrace, kBadTraceparent, kSilentCalls, kProtobufJson, kDroppedNodes, kSubscriberContext, kPoolContext, kExitOrder, kRerunCells, kLateClose, kThreadErrors, kLossLines};
 
 }  // namespace aspen::defaults
