@@ -67,7 +67,8 @@ int32_t aspen_backup(aspen_node_t* node, const char* dir, const aspen_backup_opt
   *op = nullptr;
   aspen_backup_options_t copy;
   if (node == nullptr || node->handle->forked()) return ASPEN_INVALID_ARGUMENT;
-  if (!aspen::capi::read_options(options, &copy)) return ASPEN_INVALID_ARGUMENT;
+  if (!aspen::capi::read_options(options, &copy, offsetof(aspen_backup_options_t, code)))
+    return ASPEN_INVALID_ARGUMENT;
   auto state = aspen::capi::make_op(queue, tag, op);
   if (auto checked = check(copy, dir); !checked) return aspen::capi::refuse(*state, checked.error());
   aspen::capi::Arguments arguments;

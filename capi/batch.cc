@@ -188,7 +188,8 @@ void aspen_compare_init(aspen_compare_t* compare, size_t struct_size) {
 
 int32_t aspen_batch_compare(aspen_batch_t* batch, const aspen_compare_t* compare) {
   aspen_compare_t copied;
-  if (batch == nullptr || compare == nullptr || !aspen::capi::read_options(compare, &copied)) {
+  if (batch == nullptr || compare == nullptr ||
+      !aspen::capi::read_options(compare, &copied, /*first_size=*/72)) {
     return ASPEN_INVALID_ARGUMENT;
   }
   if (copied.target < ASPEN_TARGET_VALUE || copied.target > ASPEN_TARGET_UNCHANGED_SINCE ||

@@ -154,7 +154,8 @@ int32_t aspen_index_scan(aspen_node_t* node, const char* name, const aspen_index
                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   if (op != nullptr) *op = nullptr;
   aspen_index_scan_options_t scan;
-  if (name == nullptr || !aspen::capi::read_options(options, &scan)) return ASPEN_INVALID_ARGUMENT;
+  if (name == nullptr || !aspen::capi::read_options(options, &scan, /*first_size=*/88))
+    return ASPEN_INVALID_ARGUMENT;
   if (!readable(scan.value, scan.value_size) || !readable(scan.start, scan.start_size) ||
       !readable(scan.end, scan.end_size) || !readable(scan.continuation, scan.continuation_size)) {
     return ASPEN_INVALID_ARGUMENT;

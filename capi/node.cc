@@ -20,6 +20,7 @@
 #include "core/base/defaults_gen.h"
 #include "core/base/limit_settings.h"
 #include "core/base/limits.h"
+#include "core/base/loss_output.h"
 #include "core/base/paths.h"
 #include "core/journal/limits.h"
 #include "core/modules/fleet/fleet.h"
@@ -234,6 +235,13 @@ Result<NodeOptions> convert(const aspen_node_options_t& in) {
   return options;
 }
 
+const char* find_default(const Result<aspen::Defaults>& defaults, const char* option) {
+  for (const aspen::defaults::Option& known : aspen::defaults::kOptions) {
+    if (defaults && text_or_empty(option) == known.name) return defaults->value(known);
+  }
+  return nullptr;
+}
+
 Result<> check_ticket_options(const aspen_ticket_options_t& options) {
   if (options.valid_ns < 0 || options.timeout_ns < 0) {
     return aspen::fail(Code::INVALID_ARGUMENT, "times must not be negative");
@@ -298,6 +306,8 @@ int32_t aspen_node_open(const aspen_node_options_t* options, aspen_cq_t* queue, 
   }
   auto handle = std::make_shared<NodeHandle>();
   handle->defaults = converted->defaults;
+  aspen::choose_loss_output(std::string_view(handle->defaults.value(aspen::defaults::kLossLines)) ==
+                            "silent");
   state->hold_node(handle);
   state->set_cancel([weak = std::weak_ptr(handle)] {
     if (auto node = weak.lock(); node != nullptr && !node->forked()) node->node->close([](Result<>) {});
@@ -389,12 +399,13 @@ const char* aspen_node_defaults(const aspen_node_t* node) {
   return node != nullptr ? node->handle->root.defaults.release() : "";
 }
 
+const char* aspen_node_default(const aspen_node_t* node, const char* option) {
+  return find_default(node != nullptr ? node->handle->root.defaults : aspen::Defaults::of_program(nullptr),
+                      option);
+}
+
 const char* aspen_defaults_get(const char* release, const char* option) {
-  const Result<aspen::Defaults> defaults = aspen::Defaults::of(text_or_empty(release));
-  for (const aspen::defaults::Option& known : aspen::defaults::kOptions) {
-    if (defaults && text_or_empty(option) == known.name) return defaults->value(known);
-  }
-  return nullptr;
+  return find_default(aspen::Defaults::of(text_or_empty(release)), option);
 }
 
 int32_t aspen_node_store(aspen_node_t* node, const char* name, aspen_node_t** store) {

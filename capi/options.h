@@ -2,7 +2,10 @@
 // fields get their defaults; one built against a newer header must not set fields this build does not know.
 #pragma once
 
+#include <aspen.h>
+
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <cstring>
 
@@ -11,9 +14,19 @@ namespace aspen::capi {
 // Above any struct there will be: a larger claim is garbage, and is not read.
 inline constexpr uint32_t kStructSizeMax = 4096;
 
-// `first_size` is the struct's size in the first release, below which no caller can be.
+// These fields were released in the padding of a shorter struct, whose callers may have left garbage there.
+inline void clear_padding(void* /*options*/) {}
+inline void clear_padding(aspen_daemon_register_options_t* options) {
+  if (options->struct_size <= offsetof(aspen_daemon_register_options_t, names)) options->version = 0;
+}
+inline void clear_padding(aspen_jobs_work_options_t* options) {
+  if (options->struct_size <= offsetof(aspen_jobs_work_options_t, replay_checks)) options->lenient = 0;
+}
+
+// `first_size` is the struct's size in the first release, below which no caller can be. It is never
+// `sizeof`, which would refuse released programs as soon as the struct grows.
 template <typename Options>
-bool read_options(const Options* in, Options* out, size_t first_size = sizeof(Options)) {
+bool read_options(const Options* in, Options* out, size_t first_size) {
   *out = {};
   out->struct_size = sizeof(Options);
   if (in == nullptr) return true;
@@ -23,6 +36,7 @@ bool read_options(const Options* in, Options* out, size_t first_size = sizeof(Op
     if (bytes[i] != 0) return false;
   }
   std::memcpy(out, in, std::min<size_t>(in->struct_size, sizeof(Options)));
+  clear_padding(out);
   return true;
 }
 

@@ -103,8 +103,8 @@ int32_t aspen_watch_open(aspen_node_t* node, const aspen_watch_options_t* option
   if (op == nullptr) return ASPEN_INVALID_ARGUMENT;
   *op = nullptr;
   aspen_watch_options_t copied;
-  if (node == nullptr || node->handle->forked() || !aspen::capi::read_options(options, &copied) ||
-      !bounds_readable(copied)) {
+  if (node == nullptr || node->handle->forked() ||
+      !aspen::capi::read_options(options, &copied, /*first_size=*/104) || !bounds_readable(copied)) {
     return ASPEN_INVALID_ARGUMENT;
   }
   auto state = aspen::capi::make_op(queue, tag, op);

@@ -2,7 +2,9 @@
 
 import contextlib
 import io
+import re
 import runpy
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -13,8 +15,10 @@ from apigen import (
     c_header,
     c_source,
     coverage,
+    cpp_header,
     go_records,
     go_shim,
+    layouts,
     node_named,
     node_shim,
     python_named,
@@ -22,7 +26,7 @@ from apigen import (
     reference,
 )
 from apigen.description import load
-from apigen.output import GeneratorError, with_region
+from apigen.output import ROOT, GeneratorError, with_region
 
 DESCRIPTION = """
 title = "Mail"
@@ -151,6 +155,55 @@ class GeneratorTest(unittest.TestCase):
         ):
             for part in expected:
                 self.assertIn(part, "".join(target.files(modules).values()))
+
+
+class ReleaseTest(unittest.TestCase):
+    def test_every_release_has_its_own_namespace(self) -> None:
+        for version, name in ("0.5.0", "release_0_5_0"), ("0.5.1", "release_0_5_1"):
+            self.assertIn(name, "".join(cpp_header.release_file(f"project(aspen VERSION {version} LANGUAGES C)")))
+
+    def test_all_code_of_the_cpp_headers_is_in_that_namespace(self) -> None:
+        inside = re.escape(cpp_header.NAMESPACE)
+        for header in sorted((ROOT / "capi/include").rglob("*.hpp")):
+            outside = re.sub(rf"(?ms)^{inside} {{$.*?^}}  // {inside}$", "", header.read_text(encoding="utf-8"))
+            code = re.sub(r"(?m)^#(.*\\\n)*.*|//.*", "", outside).strip()
+            self.assertTrue(not code or header.name == "release_gen.hpp", f"{header.name}: {code[:200]}")
+
+
+def measure(header: str) -> list[layouts.Layout]:
+    with tempfile.TemporaryDirectory() as folder:
+        include = shutil.copytree(ROOT / "capi/include", Path(folder, "include"))
+        (include / "aspen.h").write_text(header)
+        return layouts.measured(include)
+
+
+class LayoutTest(unittest.TestCase):
+    def test_planted_fields_are_found(self) -> None:
+        header = (ROOT / c_header.PATH).read_text()
+        for struct, after, field, expected in (
+            ("aspen_node_options", "uint8_t during_restore;", "uint8_t x;", "after `uint8_t padding_313[7];`"),
+            ("aspen_compare", "", "uint64_t x;", None),
+            ("aspen_bus_read_options", "uint32_t struct_size;", "uint32_t x;", "options.x lies within an earlier"),
+            ("aspen_watch_options", "uint32_t struct_size;", "uint64_t x;", "and must stay so"),
+            ("aspen_entry", "", "uint64_t x;", "programs allocate it and it has no struct_size"),
+        ):
+            with self.subTest(struct):
+                start = header.index(f"struct {struct} {{")
+                at = header.index(after or f"}} {struct}_t;", start) + len(after)
+                found = layouts.problems(measure(header[:at] + field + header[at:]), layouts.recorded())
+                self.assertIn(expected, " ".join(found)) if expected else self.assertEqual(found, [])
+
+    def test_the_generator_puts_new_fields_behind_each_recorded_struct(self) -> None:
+        earlier: list[layouts.Layout] = []
+        fields: list[str] = []
+        for index, kind in enumerate(["bool", "bool", "u32", "speed", "text_list", "u32", "u64"]):
+            fields.append(f'{{ name = "f{index}", type = "{kind}" }}')
+            modules = parse(DESCRIPTION.replace("[options.mail]", f"[options.mail]\nfields = [{', '.join(fields)}]"))
+            with mock.patch.object(layouts, "recorded", return_value=earlier):
+                current = measure(c_header.files(modules)[c_header.PATH])
+            self.assertEqual(layouts.problems(current, earlier), [])
+            earlier += (layout for layout in current if layout.struct == "aspen_mail_options")
+        self.assertEqual([layout.size for layout in earlier], [24, 32, 40, 48, 64, 72, 80])
 
 
 def problems(reasons: str, sources: dict[str, str]) -> list[str]:

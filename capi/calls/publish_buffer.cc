@@ -78,7 +78,8 @@ bool publish_at_once(aspen_node_t* node, const char* channel, const aspen_bytes_
   if (node == nullptr || channel == nullptr || messages == nullptr || op == nullptr) return false;
   if (count == 0 || count > channel::kAllowanceBytesMax / channel::kMessageOverheadBytes) return false;
   aspen_publish_options_t given;
-  if (!read_options(options, &given) || given.timeout_ns < 0 || given.headers_count > 0 || given.no_wait != 0)
+  if (!read_options(options, &given, /*first_size=*/40) || given.timeout_ns < 0 || given.headers_count > 0 ||
+      given.no_wait != 0)
     return false;
   if (has_lifetime()) return false;
   NodeHandle& handle = *node->handle;

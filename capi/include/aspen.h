@@ -29,7 +29,8 @@
  * (texts, entries) is borrowed until aspen_op_free.
  *
  * Options. Structs with a `struct_size` are filled by their _init and grow only at the end; NULL means the
- * defaults. Times are nanoseconds. Strings are NUL-terminated UTF-8; keys and values are bytes.
+ * defaults. Times are nanoseconds. Strings are NUL-terminated UTF-8; keys and values are bytes. Leave fields
+ * named padding_N zero.
  *
  * Threads. Every function may be called from any thread at the same time, except that an object must not be
  * freed while another thread is inside a call with it. The library calls back only aspen_log_fn. It installs
@@ -69,7 +70,7 @@ ASPEN_API const char* aspen_version(void);
 /* Grows when functions or trailing struct fields are added; never shrinks within a major version. */
 ASPEN_API uint32_t aspen_abi_version(void);
 /* That of this header. */
-enum { ASPEN_ABI_VERSION = 16 };
+enum { ASPEN_ABI_VERSION = 17 };
 
 /* ---- errors ----------------------------------------------------------------------------------------- */
 
@@ -353,6 +354,9 @@ typedef struct aspen_node_options {
 
 /* The release whose defaults the node has. The text is static. */
 ASPEN_API const char* aspen_node_defaults(const aspen_node_t* node);
+/* The node's value of an option of the table of defaults, as static text. NULL if the option is unknown.
+ * A NULL node stands for one that is opened without `defaults`, and so follows ASPEN_DEFAULTS. */
+ASPEN_API const char* aspen_node_default(const aspen_node_t* node, const char* option);
 /* An option's default in a release, as static text such as "true" or "refuse". NULL if either is unknown. */
 ASPEN_API const char* aspen_defaults_get(const char* release, const char* option);
 
@@ -2355,6 +2359,7 @@ typedef struct aspen_subscribe_options {
   uint8_t skip_retained;
   uint8_t as_json;       /* check that data is JSON, and convert CBOR */
   uint32_t attempts_max; /* how often a member of a reliable queue group gets a message that it nacks; 0: 5 */
+  uint8_t padding_72[8]; /* unused; makes struct_size differ from an earlier header's */
 } aspen_subscribe_options_t;
 ASPEN_API void aspen_subscribe_options_init(aspen_subscribe_options_t* options, size_t struct_size);
 

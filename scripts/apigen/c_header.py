@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 
+from . import layouts
 from .model import TIMEOUT, Constant, Field, Handle, Module, Operation, Options, Records, Result
 from .output import block_comment, clang_format, commas, with_region
 
@@ -20,6 +21,7 @@ TYPES = {
     "duration": "int64_t",
     "enum": "int32_t",
 }
+ALIGNMENTS = {"bool": 1, "u32": 4, "enum": 4}  # the others: 8
 
 
 def variables(field: Field) -> list[str]:
@@ -61,12 +63,15 @@ def note(field: Field) -> str:
     return "; ".join(part for part in parts if part)
 
 
-def struct(name: str, fields: list[Field]) -> Iterator[str]:
+def struct(name: str, fields: list[Field], earlier: list[layouts.Layout]) -> Iterator[str]:
     yield f"typedef struct {name} {{"
-    for field in fields:
+    alignments = [ALIGNMENTS.get(field.form, 8) for field in fields[1:]]
+    for field, next_alignment in zip(fields, [*alignments, 0], strict=True):
         value, *length = variables(field)
         yield f"{value}; /* {note(field)} */" if note(field) else f"{value};"
         yield from (f"{variable};" for variable in length)
+        if gap := layouts.padding_between(earlier, name, field.c_names()[-1], next_alignment):
+            yield f"uint8_t {gap.name}[{gap.size}]; /* unused; makes struct_size differ from an earlier header's */"
     yield f"}} {name}_t;"
 
 
@@ -86,7 +91,7 @@ def operation(op: Operation) -> str:
     return f"\n{block_comment(' '.join(doc))}\nASPEN_API {signature(op)};"
 
 
-def section(module: Module) -> Iterator[str]:
+def section(module: Module, earlier: list[layouts.Layout]) -> Iterator[str]:
     yield f"\n/* {f'---- {module.title} ':-<101} */\n\n{block_comment(module.doc)}"
     if module.limits:
         yield from enum("For aspen_limit_get.", "ASPEN_LIMIT_", module.limits)
@@ -94,7 +99,7 @@ def section(module: Module) -> Iterator[str]:
         yield from enum(each.doc, "ASPEN_", each.values)
     for record in module.records:
         yield "\n" + block_comment(record.doc)
-        yield from struct(f"aspen_{record.name}", record.fields)
+        yield from struct(f"aspen_{record.name}", record.fields, earlier)
         yield from (f"ASPEN_API {reader_signature(each)};" for each in module.readers if each.record is record)
     for handle in module.handles:
         name = f"aspen_{handle.name}"
@@ -106,10 +111,11 @@ def section(module: Module) -> Iterator[str]:
         if op.options and op.options in module.options and op.options not in declared:
             declared.append(op.options)
             yield ""
-            yield from struct(op.options.c_name, [Field("struct_size", "u32"), TIMEOUT, *op.options.fields])
+            yield from struct(op.options.c_name, [Field("struct_size", "u32"), TIMEOUT, *op.options.fields], earlier)
             yield f"ASPEN_API {init_signature(op.options)};"
         yield operation(op)
 
 
 def files(modules: list[Module]) -> dict[str, str]:
-    return {PATH: with_region(PATH, clang_format(line for module in modules for line in section(module)))}
+    earlier = layouts.recorded()
+    return {PATH: with_region(PATH, clang_format(line for module in modules for line in section(module, earlier)))}

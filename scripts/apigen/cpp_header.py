@@ -7,7 +7,7 @@ from .model import Enum, Field, Handle, Module, Operation, Options, Record, Reco
 from .output import NOTICE, ROOT, clang_format, commas, pascal, wrap
 
 FOLDER = "capi/include/aspen"
-NAMESPACE = "namespace aspen::inline v1"
+NAMESPACE = "namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE"
 TYPES = {
     "text": "std::string",
     "error_text": "std::string",
@@ -182,9 +182,23 @@ def operations_file(modules: list[Module]) -> Iterator[str]:
     yield f"\nprivate:\nstd::shared_ptr<aspen_node_t> node_;\n}};\n\n}}  // namespace detail\n}}  // {NAMESPACE}"
 
 
+def release_file(project: str) -> Iterator[str]:
+    """`project` is the text of the top CMakeLists.txt."""
+    (version,) = re.findall(r"project\(aspen VERSION ([\d.]+)", project)
+    yield f"// {NOTICE}\n#pragma once\n"
+    yield comment(
+        """The linker keeps one copy of each inline function. With a namespace for each release, libraries that were
+        built with different ones keep their own code, and the engine's names stay apart too. The tag also marks
+        functions that only return an aspen type. Programs write `aspen::`, and do not name this namespace."""
+    )
+    yield f"#define ASPEN_RELEASE_NAMESPACE release_{version.replace('.', '_')}\n"
+    yield "namespace aspen::inline v1 {\ninline namespace [[gnu::abi_tag]] ASPEN_RELEASE_NAMESPACE {}\n}"
+
+
 def codes_file() -> Iterator[str]:
     table = (ROOT / "capi/errors.def").read_text(encoding="utf-8")
-    yield f"// {NOTICE}\n#pragma once\n\n#include <aspen.h>\n\n{NAMESPACE} {{\n\nenum class Code : int32_t {{"
+    yield f'// {NOTICE}\n#pragma once\n\n#include <aspen.h>\n\n#include "release_gen.hpp"\n'
+    yield f"{NAMESPACE} {{\n\nenum class Code : int32_t {{"
     for name, text in re.findall(r'^ASPEN_ERROR\((\w+),.*"(.*)"\)', table, re.MULTILINE):
         yield f"k{pascal(name)} = ASPEN_{name},  // {text}"
     yield f"}};\n\n}}  // {NAMESPACE}"
@@ -192,6 +206,7 @@ def codes_file() -> Iterator[str]:
 
 def files(modules: list[Module]) -> dict[str, str]:
     return {
+        f"{FOLDER}/release_gen.hpp": clang_format(release_file((ROOT / "CMakeLists.txt").read_text(encoding="utf-8"))),
         f"{FOLDER}/codes_gen.hpp": clang_format(codes_file()),
         f"{FOLDER}/operations_gen.hpp": clang_format(operations_file(modules)),
     }

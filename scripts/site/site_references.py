@@ -117,8 +117,9 @@ def node(output: Path, tools: Path) -> None:
 def cpp(output: Path, tools: Path) -> None:
     """Doxygen gets a copy of the headers, in which ordinary comments are documentation comments."""
     shutil.rmtree(tools / "include", ignore_errors=True)
-    for header in shutil.copytree(ROOT / "capi/include", tools / "include").rglob("*.hpp"):
-        text = re.sub(r"::inline v1|  // namespace.*", "", header.read_text(encoding="utf-8"))
+    hidden = shutil.ignore_patterns("release_gen.hpp")
+    for header in shutil.copytree(ROOT / "capi/include", tools / "include", ignore=hidden).rglob("*.hpp"):
+        text = re.sub(r"::inline \w+|  // namespace.*", "", header.read_text(encoding="utf-8"))
         text = re.sub(r"(?m)^( {0,2})//", r"\1///", re.sub(r"([;,] +)// ", r"\1///< ", text))
         header.write_text(("/// @mainpage\n" if header.name == "aspen.hpp" else "/// @file\n") + text, encoding="utf-8")
     settings = (ROOT / "scripts/site/Doxyfile").read_text() + f'HTML_OUTPUT = "{output}"\n'

@@ -10,7 +10,7 @@
 #include "operations_gen.hpp"
 #include "server.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 // One call of an actor's method. Its effects are stored with the new state. They take place once, and not at
 // all if the method throws. It is cancelled when its host is destroyed.
@@ -149,7 +149,8 @@ class ActorDispatcher {
     if (!warned->insert(kind_).second) return;
     const std::string line = "aspen: actor kind \"" + kind_ +
                              "\": snapshot() differs after restore(), so a part of the state may be lost. "
-                             "With lossy_values = \"refuse\", the call fails and shows the difference.\n";
+                             "With lossy_values = \"refuse\", the call fails and shows the difference. "
+                             "For a program of release 0.3, set ASPEN_DEFAULTS=0.3.\n";
     static_cast<void>(std::fputs(line.c_str(), stderr));
   }
 
@@ -178,4 +179,4 @@ class ActorDispatcher {
 };
 
 }  // namespace detail
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

@@ -3,7 +3,9 @@
 
 #include <aspen.h>
 
-namespace aspen::inline v1 {
+#include "release_gen.hpp"
+
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 enum class Code : int32_t {
   kInvalidArgument = ASPEN_INVALID_ARGUMENT,    // an argument is not valid
@@ -40,4 +42,4 @@ enum class Code : int32_t {
   kBackpressure = ASPEN_BACKPRESSURE,           // the receiver cannot take more without waiting
 };
 
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

@@ -10,7 +10,7 @@
 #include "step.hpp"
 #include "strands.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 namespace detail {
 
 // What a workflow asks for. aspen_jobs_worker_issue explains most fields.
@@ -225,4 +225,4 @@ class Commands {
 };
 
 }  // namespace detail
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

@@ -4,7 +4,7 @@
 #include "operations_gen.hpp"
 #include "server.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 // An event of a daemon. Its effects take place once, however often it is replayed, and not at all if it
 // fails. It is cancelled when this instance of the daemon is discarded.
@@ -128,4 +128,4 @@ class DaemonDispatcher {
 };
 
 }  // namespace detail
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

@@ -13,8 +13,7 @@
 
 #include "codes_gen.hpp"
 
-// The inline namespace keeps these names apart from the engine's own in a program that links both.
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 // Whether a failed mutation may have taken effect.
 enum class Applied : int32_t { kNo = ASPEN_APPLIED_NO, kMaybe = ASPEN_APPLIED_MAYBE };
@@ -115,4 +114,4 @@ inline void check(int32_t status, const char* message = "") {
 }
 
 }  // namespace detail
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

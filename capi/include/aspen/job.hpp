@@ -5,7 +5,7 @@
 
 #include "service.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 // Thrown by a job's handler, it fails the job without further attempts.
 struct PermanentError : std::runtime_error {
@@ -67,4 +67,4 @@ struct JobDispatcher {
 };
 
 }  // namespace detail
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

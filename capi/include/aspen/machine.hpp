@@ -3,7 +3,7 @@
 
 #include "server.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 // The members of a Raft group apply the same commands in the same order. The methods run one at a time. An
 // exception reaches the proposer as kInvalidArgument; one from load stops the group on this node.
@@ -52,4 +52,4 @@ inline void run_machine(StateMachine& machine, aspen_machine_t* handle, const st
 }
 
 }  // namespace detail
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

@@ -9,7 +9,7 @@
 #include "store.hpp"
 #include "workflow.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 enum class Mode : int32_t { kEmbedded = ASPEN_MODE_EMBEDDED, kFound, kJoin, kClient };
 
@@ -131,7 +131,7 @@ class Node : public detail::StoreOperations {
                MethodOptions method_options = {}) const {
     Strings names;
     for (const auto& method : methods) names.push_back(method.first);
-    const char* by_default = aspen_defaults_get(aspen_node_defaults(handle()), "inherit_lifetime");
+    const char* by_default = aspen_node_default(handle(), "inherit_lifetime");
     method_options.inherit_lifetime |= by_default != nullptr && std::string_view(by_default) == "true";
     return detail::run_server([&] { return rpc_serve(name, names, options); },
                               detail::ServiceDispatcher{std::move(methods), method_options});
@@ -141,7 +141,7 @@ class Node : public detail::StoreOperations {
   Server host_actors(std::string_view kind, ActorFactory create, ActorRegisterOptions options = {}) const {
     options.batches = true;
     if (options.overdue_max == 0) options.overdue_max = kHandlerThreadsMax / 2;
-    const char* by_default = aspen_defaults_get(aspen_node_defaults(handle()), "lossy_values");
+    const char* by_default = aspen_node_default(handle(), "lossy_values");
     if (options.lossy_values.empty() && by_default != nullptr) options.lossy_values = by_default;
     detail::ActorDispatcher dispatcher(kind, std::move(create), options);
     return detail::run_server([&] { return actor_register(kind, options); }, std::move(dispatcher));
@@ -351,4 +351,4 @@ inline Op<std::string> verify(std::string_view dir) {
       [&](detail::Arguments& in, aspen_op_t** op) { return aspen_verify(in.text(dir), nullptr, 0, op); });
 }
 
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

@@ -8,7 +8,7 @@
 
 #include "origin.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 // Resumes the coroutines of one thread when their operations complete. Task::get runs it. A program with an
 // event loop of its own calls poll() whenever fd() is readable.
@@ -217,4 +217,4 @@ class [[nodiscard("destroying an Op cancels it; call get(), or co_await it")]] O
   };
 };
 
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

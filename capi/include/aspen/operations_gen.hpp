@@ -3,7 +3,7 @@
 
 #include "stream.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 class ActorHost;
 class BlobWriter;
@@ -8673,4 +8673,4 @@ class ModuleOperations {
 };
 
 }  // namespace detail
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

@@ -6,7 +6,7 @@
 
 #include "values.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 namespace detail {
 
 struct Origin {
@@ -58,4 +58,4 @@ decltype(auto) detached(Work&& work) {
   return std::forward<Work>(work)();
 }
 
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

@@ -7,7 +7,7 @@
 
 #include "node.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 // Which of `count` partitions has the key. It is the same in every language.
 inline uint32_t partition_of(std::string_view key, uint32_t count) {
@@ -107,4 +107,4 @@ class Partitions {
   std::vector<Node> stores_;
 };
 
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

@@ -18,7 +18,7 @@
 
 #include "node.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 // A metric of the manifest: `++metric`, `metric += n` or `metric = n`. Valid until the plug-in has stopped.
 using PluginMetric = std::atomic_ref<uint64_t>;
@@ -295,7 +295,7 @@ class Plugin {
   std::map<size_t, std::function<int(PluginCommand&)>> commands_;
 };
 
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE
 
 // Defines the library's entry point, from an aspen::Plugin. Use it once, outside any namespace.
 #define ASPEN_PLUGIN(...)                                   \

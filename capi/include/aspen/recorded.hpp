@@ -8,7 +8,7 @@
 
 #include "service.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 namespace detail {
 
 template <class Number>
@@ -47,4 +47,4 @@ inline Body random_uuid() {
 }
 
 }  // namespace detail
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

@@ -14,7 +14,7 @@
 
 #include "op.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 // Handlers that one Server runs at once. Further requests wait, within the engine's limits.
 inline constexpr size_t kHandlerThreadsMax = 1024;
@@ -321,4 +321,4 @@ Server run_server(Open open, Dispatch dispatch) {
 }
 
 }  // namespace detail
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

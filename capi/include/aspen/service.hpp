@@ -6,7 +6,7 @@
 #include "operations_gen.hpp"
 #include "server.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 // A reply, a part or a job's result. A string converts to raw bytes.
 struct Body : RpcBody {
@@ -203,4 +203,4 @@ struct ServiceDispatcher {
 };
 
 }  // namespace detail
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

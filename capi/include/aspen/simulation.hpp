@@ -14,7 +14,7 @@
 #include "../aspen_sim.h"
 #include "node.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 // The test (0), a member (from 1) or a program.
 using Host = uint32_t;
@@ -143,4 +143,4 @@ inline std::string simulate(const std::function<void(Simulation&)>& test,
   return aspen_sim_summary(made);
 }
 
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

@@ -3,7 +3,7 @@
 
 #include "server.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 // With a policy, a step is tried again by itself, and its last failure is recorded. A PermanentError ends the
 // tries.
@@ -63,4 +63,4 @@ inline const CurrentStep& current_step() {
   return *detail::running_step;
 }
 
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

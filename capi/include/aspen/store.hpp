@@ -9,7 +9,7 @@
 #include "transaction.hpp"
 #include "watch.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 // The entries of all pages of a range or an index. It keeps its node open.
 class Scan : public Stream<Scan, Entry> {
@@ -390,4 +390,4 @@ class StoreOperations : public ModuleOperations {
 };
 
 }  // namespace detail
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

@@ -3,7 +3,7 @@
 
 #include "op.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 enum class Consistency : int32_t {
   kLinearizable = ASPEN_READ_LINEARIZABLE,
@@ -288,4 +288,4 @@ struct From<Directory> {
 };
 
 }  // namespace detail
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

@@ -10,7 +10,7 @@
 
 #include "server.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 namespace detail {
 
 using Lock = std::unique_lock<std::mutex>;
@@ -139,4 +139,4 @@ class Strands {
 };
 
 }  // namespace detail
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

@@ -6,7 +6,7 @@
 
 #include "op.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 // An input range that waits for each item. A loop that is left early loses nothing: the next one continues
 // after the last item that was looked at. Coroutines await the source's next() instead, which gives a batch
@@ -93,4 +93,4 @@ class Listing : public Stream<Listing<Item>, Item> {
   std::string after_;
 };
 
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

@@ -5,7 +5,7 @@
 
 #include "op.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 namespace detail {
 
 template <class T>
@@ -112,4 +112,4 @@ class [[nodiscard("destroying a Task cancels it; call get(), or co_await it")]] 
   std::coroutine_handle<promise_type> coroutine_;
 };
 
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

@@ -4,7 +4,7 @@
 #include "store_types.hpp"
 #include "watch.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 // The condition of a compare-and-swap, or of a batch.
 struct If {
@@ -195,4 +195,4 @@ struct detail::From<Transaction> {
   static Transaction read(aspen_op_t* op) { return Transaction(aspen_op_take_txn(op)); }
 };
 
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

@@ -9,7 +9,7 @@
 
 #include "values.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 // Bytes in a tuple, where a std::string is UTF-8 text.
 struct Binary {
@@ -119,4 +119,4 @@ inline Tuple unpack(std::string_view key, std::string_view prefix = {}) {
   return codec.take(index);
 }
 
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

@@ -11,7 +11,7 @@
 
 #include "error.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 using Duration = std::chrono::nanoseconds;
 using Strings = std::vector<std::string>;
@@ -122,4 +122,4 @@ class Handle {
 };
 
 }  // namespace detail
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

@@ -6,7 +6,7 @@
 #include "store_types.hpp"
 #include "stream.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 // aspen_watch_options_t: one key, or else a prefix, or else from `start` to the exclusive `end`.
 struct WatchOptions {
@@ -95,4 +95,4 @@ struct detail::From<Watch> {
   static Watch read(aspen_op_t* op) { return Watch(aspen_op_take_watch(op), aspen_op_revision(op)); }
 };
 
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

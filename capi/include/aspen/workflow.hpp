@@ -9,7 +9,7 @@
 #include "recorded.hpp"
 #include "workflow_run.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 // The attempt of a workflow, whose handler runs again after a crash, a retry or a wait. A call that waits
 // frees the worker if nothing else runs. The last parameter, `place`, is for error messages.
@@ -304,4 +304,4 @@ class Workflow : public Job {
   const std::shared_ptr<detail::WorkflowRun> run_;
 };
 
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE

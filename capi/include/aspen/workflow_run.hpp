@@ -5,7 +5,7 @@
 
 #include "commands.hpp"
 
-namespace aspen::inline v1 {
+namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 // Spawned branches of one workflow that have not ended. Each has a thread.
 inline constexpr size_t kBranchesMax = 1000;
@@ -282,4 +282,4 @@ class WorkflowRun {
 };
 
 }  // namespace detail
-}  // namespace aspen::inline v1
+}  // namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE
