@@ -27,7 +27,7 @@ inline constexpr Option kAsyncioSleep{"asyncio_sleep", {"local", "durable", "dur
 inline constexpr Option kRetryFor{"retry_for", {"0", "0", "0", "600", "600"}, {"0", "600"}};
 inline constexpr Option kStrayCalls{"stray_calls", {"stay", "stay", "same_kind", "route", "route"}, {"stay", "same_kind", "route"}};
 inline constexpr Option kStore{"store", {"default", "environment", "environment", "environment", "environment"}, {"default", "environment"}};
-inline constexpr Option kForward{"forward", {"members", "members", "members", "all", "all"}, {"none", "members", "all"}};
+inline constexpr Option kForward{"forward", {"none", "none", "members", "all", "all"}, {"none", "members", "all"}};
 inline constexpr Option kFailedMessages{"failed_messages", {"drop", "drop", "drop", "retry", "retry"}, {"drop", "retry"}};
 inline constexpr Option kEmptyGroups{"empty_groups", {"skip", "skip", "skip", "wait", "wait"}, {"skip", "wait"}};
 inline constexpr Option kChangedResend{"changed_resend", {"skip", "skip", "skip", "refuse", "refuse"}, {"skip", "refuse"}};
@@ -42,6 +42,18 @@ inline constexpr Option kVacantGroups{"vacant_groups", {"discard", "discard", "k
 inline constexpr Option kFailedJobs{"failed_jobs", {"day", "day", "fortnight", "fortnight", "fortnight"}, {"day", "fortnight"}};
 inline constexpr Option kFailedEvents{"failed_events", {"drop", "drop", "keep", "keep", "keep"}, {"drop", "keep"}};
 inline constexpr Option kBadRequests{"bad_requests", {"count", "count", "excuse", "excuse", "excuse"}, {"count", "excuse"}};
+inline constexpr Option kContainerLimits{"container_limits", {"false", "false", "true", "true", "true"}, {"false", "true"}};
+inline constexpr Option kTicketFiles{"ticket_files", {"command", "command", "follow", "follow", "follow"}, {"command", "follow"}};
+inline constexpr Option kSecretTickets{"secret_tickets", {"own", "own", "root", "root", "root"}, {"own", "root"}};
+inline constexpr Option kRestoredNumbers{"restored_numbers", {"backup", "backup", "leap", "leap", "leap"}, {"backup", "leap"}};
+inline constexpr Option kIdleWaits{"idle_waits", {"show", "show", "hide", "hide", "hide"}, {"show", "hide"}};
+inline constexpr Option kLauncherStop{"launcher_stop", {"all", "all", "top_down", "top_down", "top_down"}, {"all", "top_down"}};
+inline constexpr Option kExpiredLauncher{"expired_launcher", {"exit", "exit", "wait", "wait", "wait"}, {"exit", "wait"}};
+inline constexpr Option kVolumeFormat{"volume_format", {"plain", "plain", "cached", "cached", "cached"}, {"plain", "cached"}};
+inline constexpr Option kCiArtifacts{"ci_artifacts", {"passed", "passed", "all", "all", "all"}, {"passed", "all"}};
+inline constexpr Option kBackupHistories{"backup_histories", {"false", "false", "true", "true", "true"}, {"false", "true"}};
+inline constexpr Option kBackupInterval{"backup_interval", {"stated", "stated", "inferred", "inferred", "inferred"}, {"stated", "inferred"}};
+inline constexpr Option kVerifyOutside{"verify_outside", {"false", "false", "true", "true", "true"}, {"false", "true"}};
 inline constexpr Option kLossChecks{"loss_checks", {"all", "some", "all", "all", "all"}, {"some", "all"}};
 inline constexpr Option kStoppedEffects{"stopped_effects", {"drop", "drop", "keep", "keep", "keep"}, {"drop", "keep"}};
 inline constexpr Option kStepOrder{"step_order", {"any", "fixed", "any", "any", "any"}, {"fixed", "any"}};
@@ -63,6 +75,6 @@ inline constexpr Option kRerunCells{"rerun_cells", {"keep", "keep", "replace", "
 inline constexpr Option kLateClose{"late_close", {"return", "return", "wait", "wait", "wait"}, {"return", "wait"}};
 inline constexpr Option kThreadErrors{"thread_errors", {"system", "system", "overloaded", "overloaded", "overloaded"}, {"system", "overloaded"}};
 inline constexpr Option kLossLines{"loss_lines", {"silent", "silent", "stderr", "stderr", "stderr"}, {"silent", "stderr"}};
-inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kStepPolicy, kOnError, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kRetryFor, kStrayCalls, kStore, kForward, kFailedMessages, kEmptyGroups, kChangedResend, kCovers, kInheritLifetime, kSourceThread, kListPages, kLargeIndexed, kLongOperations, kSilentSubscribers, kVacantGroups, kFailedJobs, kFailedEvents, kBadRequests, kLossChecks, kStoppedEffects, kStepOrder, kReplayErrors, kRetriedChildren, kLastPoll, kLostWaits, kClosedStream, kAbandonedStreams, kDrainGrace, kBadTraceparent, kSilentCalls, kProtobufJson, kDroppedNodes, kSubscriberContext, kPoolContext, kExitOrder, kRerunCells, kLateClose, kThreadErrors, kLossLines};
+inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kStepPolicy, kOnError, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kRetryFor, kStrayCalls, kStore, kForward, kFailedMessages, kEmptyGroups, kChangedResend, kCovers, kInheritLifetime, kSourceThread, kListPages, kLargeIndexed, kLongOperations, kSilentSubscribers, kVacantGroups, kFailedJobs, kFailedEvents, kBadRequests, kContainerLimits, kTicketFiles, kSecretTickets, kRestoredNumbers, kIdleWaits, kLauncherStop, kExpiredLauncher, kVolumeFormat, kCiArtifacts, kBackupHistories, kBackupInterval, kVerifyOutside, kLossChecks, kStoppedEffects, kStepOrder, kReplayErrors, kRetriedChildren, kLastPoll, kLostWaits, kClosedStream, kAbandonedStreams, kDrainGrace, kBadTraceparent, kSilentCalls, kProtobufJson, kDroppedNodes, kSubscriberContext, kPoolContext, kExitOrder, kRerunCells, kLateClose, kThreadErrors, kLossLines};
 
 }  // namespace aspen::defaults
