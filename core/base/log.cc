@@ -11,8 +11,10 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 
 #include "core/base/loss.h"
+#include "core/base/loss_output.h"
 #include "core/base/printable.h"
 
 namespace aspen {
@@ -31,6 +33,7 @@ struct Sink {
   LogSink function = nullptr;
   void* context = nullptr;
   bool chosen = false;
+  std::optional<bool> silent;  // until it is chosen; empty before the first node
   std::map<std::string_view, LossTopic> losses;
 };
 
@@ -79,9 +82,14 @@ void log_line(LogLevel level, std::string_view line) {
   if (sink().function != nullptr) sink().function(level, printable_message(line), sink().context);
 }
 
+void choose_loss_output(bool silent) {
+  const std::lock_guard lock(sink().mutex);
+  sink().silent = silent && sink().silent.value_or(true);
+}
+
 void report_loss_line(std::string_view topic, std::string_view line) {
   const std::lock_guard lock(sink().mutex);
-  if (sink().chosen ? !log_enabled(LogLevel::error) : !kHasStderr) return;
+  if (sink().chosen ? !log_enabled(LogLevel::error) : !kHasStderr || sink().silent.value_or(false)) return;
   LossTopic& state = sink().losses[topic];
   if (const auto now = LossClock::now(); now >= state.period_ends) {
     state.period_ends = now + std::chrono::seconds(kLossPeriodSeconds);
