@@ -146,7 +146,7 @@ class GeneratorTest(unittest.TestCase):
         option = '{ name = "hold_ns", type = "duration", alias = "keep_for" }'
         text = DESCRIPTION.replace("[options.mail]", f'[options.mail]\ngo_struct = "MailOptions"\nfields = [{option}]')
         text = text.replace('"bytes" }]', '"bytes" }, { name = "sent_ms", type = "i64", view = "time" }]')
-        modules = parse(text.replace("[records.letter]", '[records.letter]\npublic = "Post"') + "named = true")
+        modules = parse(text.replace("[records.letter]", '[records.letter]\npublic = "Post"\nrequired = 2') + "named = true")
         for target, expected in (
             (python_named, ['to_nanoseconds(keep_for, "keep_for")', "sent: datetime", "-> Call[list[Post]]"]),
             (node_named, ["nanoseconds(keepForMs, 'keepForMs')", "readonly sent: Date;", "result.map(toPost)"]),
@@ -155,6 +155,13 @@ class GeneratorTest(unittest.TestCase):
         ):
             for part in expected:
                 self.assertIn(part, "".join(target.files(modules).values()))
+
+    def test_a_field_that_a_public_record_gains_has_a_default(self) -> None:
+        text = DESCRIPTION.replace('"bytes" }]', '"bytes" }, { name = "note", type = "text" }]')
+        text = text.replace("[records.letter]", '[records.letter]\npublic = "Post"\nrequired = 1')
+        self.assertIn('    body: bytes\n    note: str = ""', "".join(python_named.files(parse(text)).values()))
+        with self.assertRaisesRegex(GeneratorError, "'required' or 'tuple_size'"):
+            parse(text.replace("required = 1", ""))
 
 
 class ReleaseTest(unittest.TestCase):

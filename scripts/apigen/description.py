@@ -210,7 +210,7 @@ def parse_module(path: Path, errors: list[str], shared: list[model.Options]) -> 
         operations=[],
         named=top.get("named", bool, False),
     )
-    for name, table in top.sections("records", "doc engine fields public tuple_size go_alias"):
+    for name, table in top.sections("records", "doc engine fields public tuple_size go_alias required"):
         fields = parse_fields(module, table, "fields", model.OUTPUT_TYPES)
         record = model.Record(
             name=name,
@@ -220,7 +220,10 @@ def parse_module(path: Path, errors: list[str], shared: list[model.Options]) -> 
             public=table.get("public", str, ""),
             tuple_size=table.get("tuple_size", int, 0),
             go_alias=table.get("go_alias", str, ""),
+            required=table.get("required", int, 0),
         )
+        if record.public and bool(record.tuple_size) == bool(record.required):
+            table.fail("a public record needs either 'required' or 'tuple_size': how many fields its first release has")
         module.records.append(record)
     for name, table in top.sections("options", "fields cpp_fields engine only go_struct converter"):
         fields = parse_fields(module, table, "fields", model.INPUT_TYPES)

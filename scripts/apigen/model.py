@@ -116,6 +116,7 @@ class Record:
     public: str = ""  # the name of its generated type in the bindings; empty: it has none
     tuple_size: int = 0  # in Python it is a named tuple of so many fields, and later ones are attributes
     go_alias: str = ""  # its released name in Go, if that differs
+    required: int = 0  # in Python it is a dataclass, and the fields after so many have defaults
 
     @property
     def public_fields(self) -> list[Field]:

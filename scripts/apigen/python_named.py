@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from .model import TIMEOUT, Field, Handle, Module, Operation, Options, Record, Records, named_operations
-from .output import NOTICE, commas, pascal, sentence, text_of, wrap
+from .output import NOTICE, GeneratorError, commas, pascal, sentence, text_of, wrap
 from .python_shim import TYPES, python_reader
 
 HEAD = f'''"""{NOTICE}"""
@@ -92,9 +92,22 @@ def member(field: Field) -> tuple[str, str]:
     return (f"{kind} | None", f"{value} if row.{field.name} else None") if "python" in field.nullable else (kind, value)
 
 
-def members(fields: list[Field], with_defaults: bool = False) -> Iterator[str]:
+def default_of(field: Field, in_dataclass: bool) -> str:
+    """Of a field that a released record has gained. A program that builds the record must not need it."""
+    kind = member(field)[0]
+    if kind == "Any" or kind.endswith("| None"):
+        return "None"
+    if kind == "float":
+        return "0.0"
+    if kind.startswith("list") or kind == "datetime" or (in_dataclass and kind.startswith("Mapping")):
+        raise GeneratorError(f"the field '{field.name}' needs a default in Python; make it nullable there")
+    return EMPTY[TYPES[field.form][2]]
+
+
+def members(fields: list[Field], record: Record) -> Iterator[str]:
     for field in fields:
-        default = f" = {EMPTY[TYPES[field.form][2]]}" if with_defaults else ""
+        is_later = field not in record.public_fields[: record.required or record.tuple_size]
+        default = f" = {default_of(field, bool(record.required))}" if is_later else ""
         yield f"    {field.public_name}: {member(field)[0]}{default}"
         if field.public_doc:
             yield wrap(f'"""{sentence(field.public_doc)}"""', "    ")
@@ -113,14 +126,14 @@ def public_type(record: Record) -> Iterator[str]:
     name, size = record.public, record.tuple_size or len(record.fields)
     items, attributes = record.public_fields[:size], record.public_fields[size:]
     if attributes:
-        yield from (f"\n\nclass _{name}Tuple(NamedTuple):", *members(items))
+        yield from (f"\n\nclass _{name}Tuple(NamedTuple):", *members(items, record))
         note = f"Not in the tuple: {commas(*(f'`{field.public_name}`' for field in attributes))}."
         yield f'\n\nclass {name}(_{name}Tuple):\n    """{record.doc} {note}"""\n'
-        yield from members(attributes, with_defaults=True)
+        yield from members(attributes, record)
     else:
         as_dataclass = f"@dataclass(frozen=True, slots=True)\nclass {name}:"
         yield "\n\n" + (f"class {name}(NamedTuple):" if record.tuple_size else as_dataclass)
-        yield from (f'    """{record.doc}"""\n', *members(items))
+        yield from (f'    """{record.doc}"""\n', *members(items, record))
     parameters = commas(f"row: {pascal(record.name)}Row", *(f"{each.public_name}: Any" for each in record.payloads))
     yield f"\n\ndef to_{record.name}({parameters}) -> {name}:\n    record = {name}("
     yield from (f"        {member(field)[1]}," for field in items)

@@ -112,7 +112,7 @@ class DaemonMember:
     exits: int
     last_exit: str
     """Its reason and message."""
-    job: str
+    job: str = ""
     """Of a child that is a job: the id of its latest one."""
 
 
