@@ -2,12 +2,12 @@
 // fields get their defaults; one built against a newer header must not set fields this build does not know.
 #pragma once
 
-#include <aspen.h>
-
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+
+#include "capi/include/aspen.h"
 
 namespace aspen::capi {
 
