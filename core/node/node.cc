@@ -10,6 +10,10 @@
 namespace aspen::node {
 namespace {
 
+Defaults defaults_of(const module::Host& node) {
+  return node.options().defaults;
+}
+
 // Waits for something that may never come. There is one of it for each watch, and those have a limit.
 struct NextBody {
   uint64_t watch;
@@ -225,7 +229,7 @@ Node::OperationId Node::range(kv::RangeRequest range, Freshness freshness, Durat
   return submit_on<kv::RangeReply>(
       label, "range", timeout, std::move(done),
       [range = std::move(range), freshness, listed_at](const Target& to, rt::Cx& cx) mutable {
-        if (reads_latest_pages(to.engine.options().defaults))
+        if (reads_latest_pages(defaults_of(to.engine)))
           return to.store.router->range(cx, std::move(range), freshness);
         return range_page(cx, *to.store.router, std::move(range), freshness, listed_at);
       });
@@ -251,7 +255,7 @@ Node::OperationId Node::scan(kv::IndexScanRequest scan, DurationNs timeout, Done
   return submit<kv::IndexScanReply>(
       "index scan", timeout, std::move(done),
       [scan = std::move(scan), listed_at](const Target& to, rt::Cx& cx) mutable {
-        const Defaults release = to.engine.options().defaults;
+        const Defaults release = defaults_of(to.engine);
         scan.cut = std::string_view(release.value(defaults::kLargeIndexed)) == "omit";
         if (reads_latest_pages(release))
           return latest_index_page(cx, *to.store.router, std::move(scan), listed_at);

@@ -191,7 +191,8 @@ void StoreDoor::start(std::unique_ptr<Operation> operation) {
   rt::Region& region = *target_->store.operations;
   const TimeNs now = region.executor().now();
   if (timeout == module::kWhileProgressing &&
-      std::string_view(engine.options().defaults.value(defaults::kLongOperations)) == "whole")
+      std::string_view(static_cast<const module::Host&>(engine).options().defaults.value(
+          defaults::kLongOperations)) == "whole")
     timeout = module::kStepTimeout;
   auto join = region.spawn(
       name,
