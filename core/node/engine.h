@@ -50,6 +50,8 @@ class Engine final : public module::Host {
   // Ends everything; after a failed open too.
   rt::Task<Result<>> close(rt::Cx& cx);
 
+  const NodeOptions& options() const override { return options_; }
+
   // Between a successful open and the end of operations. Requires, of all that follow: serving().
   bool serving() const { return serving_; }
   // Fails when this node is revoked, or is a client whose ticket has expired.
@@ -97,7 +99,6 @@ class Engine final : public module::Host {
   }
 
  private:
-  const NodeOptions& options() const override { return options_; }
   Platform& platform() override { return platform_; }
   bool reopened() const override { return identity_->has_log; }
   const std::string& address() const override { return address_; }
