@@ -6,6 +6,7 @@
 
 #include "capi/calls/arguments.h"
 #include "capi/op.h"
+#include "core/base/defaults_gen.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/crypto/root_key.h"
@@ -51,7 +52,8 @@ Result<std::string> export_root_key(const std::string& dir) {
 
 Result<> convert_ticket(const char* given, node::NodeOptions& options) {
   options.ticket = given != nullptr ? given : "";
-  if (!options.ticket.starts_with('@')) return {};
+  const bool reads_files = options.defaults.value(defaults::kTicketFiles) == std::string_view("follow");
+  if (!options.ticket.starts_with('@') || !reads_files) return {};
   const std::string path = given_path(options.ticket.substr(1).c_str());
   ASPEN_TRY(options.ticket, read_ticket_file(path));
   // A pipe can be read only once.

@@ -5,7 +5,8 @@
 
 namespace aspen::capi {
 
-// Sets `ticket`, and for "@FILE" also `reread_ticket`. Errors: IO, TICKET_INVALID.
+// Sets `ticket`, and for "@FILE" also `reread_ticket`. Requires: `defaults` is set.
+// Errors: IO, TICKET_INVALID.
 Result<> convert_ticket(const char* given, node::NodeOptions& options);
 
 // Without the white space around it. Errors: IO, INVALID_ARGUMENT.

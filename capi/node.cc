@@ -117,13 +117,15 @@ Result<> convert_store_options(const aspen_node_options_t& in, NodeOptions& opti
 }
 
 // The capabilities that every node has.
-std::string detect_hardware() {
+std::string detect_hardware(aspen::Defaults defaults) {
   cpu_set_t cpus;
   const bool confined = sched_getaffinity(0, sizeof cpus, &cpus) == 0;
   const double bytes =
       static_cast<double>(sysconf(_SC_PHYS_PAGES)) * static_cast<double>(sysconf(_SC_PAGESIZE));
   const auto count = static_cast<double>(confined ? CPU_COUNT(&cpus) : sysconf(_SC_NPROCESSORS_ONLN));
-  const aspen::node::ContainerLimits container = aspen::node::read_container_limits();
+  const aspen::node::ContainerLimits container = defaults.is_on(aspen::defaults::kContainerLimits)
+                                                     ? aspen::node::read_container_limits()
+                                                     : aspen::node::ContainerLimits();
   utsname system{};
   uname(&system);
   return fmt::format(R"({{"cpus":{:.0f},"memory_gib":{:.1f},"os":"linux","arch":"{}"}})",
@@ -148,7 +150,7 @@ Result<> convert_mesh_options(const aspen_node_options_t& in, NodeOptions& optio
   aspen::capi::Arguments arguments;
   options.tags = arguments.text_list("tags", in.tags, in.tags_count);
   options.capabilities = arguments.text_list("capabilities", in.capabilities, in.capabilities_count);
-  options.hardware = detect_hardware();
+  options.hardware = detect_hardware(options.defaults);
   options.process = detect_process();
   aspen::module::NetworkOptions& network = options.network;
   network.relay = in.relay != 0;
@@ -194,6 +196,9 @@ Result<NodeOptions> convert(const aspen_node_options_t& in) {
   if (aspen::capi::simulated == nullptr) options.dir = aspen::without_links(options.dir);
   options.listen = text_or_empty(in.listen);
   options.advertise = text_or_empty(in.advertise);
+  aspen::capi::Simulated* simulation = aspen::capi::simulated;
+  const bool inherits = simulation != nullptr && text_or_empty(in.defaults).empty();
+  ASPEN_TRY(options.defaults, aspen::Defaults::of_program(inherits ? simulation->release() : in.defaults));
   ASPEN_CHECK(aspen::capi::convert_ticket(in.ticket, options));
   options.restore_from = aspen::capi::given_path(in.restore_from);
   ASPEN_CHECK(convert_secret(in, options));
@@ -221,9 +226,6 @@ Result<NodeOptions> convert(const aspen_node_options_t& in) {
   options.data_only = in.data_only != 0;
   options.keep_tickets = in.keep_tickets != 0;
   options.upgrade_hold = in.upgrade_hold != 0 && in.mode != ASPEN_MODE_CLIENT;
-  aspen::capi::Simulated* simulation = aspen::capi::simulated;
-  const bool inherits = simulation != nullptr && text_or_empty(in.defaults).empty();
-  ASPEN_TRY(options.defaults, aspen::Defaults::of_program(inherits ? simulation->release() : in.defaults));
   options.move_bytes_per_second = in.move_bytes_per_second;
   ASPEN_CHECK(convert_store_options(in, options));
   ASPEN_CHECK(convert_mesh_options(in, options));

@@ -1,6 +1,7 @@
 // The engine's part in changing the ticket of a running node. core/modules/revocation decides when.
 #include <algorithm>
 
+#include "core/base/defaults_gen.h"
 #include "core/base/mutant.h"
 #include "core/crypto/root_key.h"
 #include "core/node/engine.h"
@@ -14,18 +15,25 @@ bool allows_the_same(const crypto::Grant& one, const crypto::Grant& other) {
          std::ranges::is_permutation(one.allow, other.allow);
 }
 
+// A secret beside a ticket was given as the root key.
+bool uses_secret_as_root(const NodeOptions& options) {
+  return !options.secret.empty() &&
+         (!options.ticket.empty() ||
+          options.defaults.value(defaults::kSecretTickets) == std::string_view("root"));
+}
+
 }  // namespace
 
 std::optional<crypto::KeyPair> Engine::root_key() const {
   if (identity_->root_seed) return crypto::KeyPair::from_seed(*identity_->root_seed);
-  if (options_.secret.empty()) return std::nullopt;
+  if (!uses_secret_as_root(options_)) return std::nullopt;
   return crypto::root_key_of_secret(options_.secret).value();  // identify() has read it
 }
 
 Result<> Engine::take_new_ticket(const TicketCheck& is_wanted) {
   if (options_.reread_ticket) {
     ASPEN_TRY(options_.ticket, options_.reread_ticket());
-  } else if (options_.secret.empty() && (options_.ticket.empty() || !is_member())) {
+  } else if (!uses_secret_as_root(options_) && (options_.ticket.empty() || !is_member())) {
     return fail(Code::NOT_FOUND, "its ticket was not given as @FILE");
   }
   ASPEN_TRY(std::optional<crypto::Ticket> given, given_ticket());

@@ -352,7 +352,7 @@ void add_network_options(CLI::App* command, NodeOptions& options) {
                     "close a connection after so much silence (default: 30s)");
   command
       ->add_option("--forward", options.forward,
-                   "whose packets to forward (default: members; all with --defaults 0.4)")
+                   "whose packets to forward (default: members; --defaults can change that)")
       ->option_text("none|members|all");
   command->add_flag("--relay", options.relay, "forward packets between nodes that cannot dial each other");
   command

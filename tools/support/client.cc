@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "tools/support/bytes_text.h"
+#include "tools/support/command_defaults.h"
 #include "tools/support/json_input.h"
 
 namespace aspen::tools {
@@ -60,6 +61,7 @@ Result<std::string> read_ticket(const std::string& given) {
 
 Result<std::string> renewable_ticket(const std::string& given) {
   TOOLS_TRY(const std::string text, read_ticket(given));
+  if (!has_default("ticket_files", "follow")) return text;
   std::error_code error;
   return given.starts_with('@') && std::filesystem::is_regular_file(given.substr(1), error) ? given : text;
 }
