@@ -1,5 +1,6 @@
 #include "core/backup/new_history.h"
 
+#include "core/base/defaults_gen.h"
 #include "core/base/mutant.h"
 #include "core/kv/state_machine.h"
 
@@ -33,18 +34,23 @@ uint64_t restored_revision(const RevisionRange& range, uint64_t saved, const mod
   return fits ? on_line : std::max(least, range.first);
 }
 
+bool numbers_leap(Defaults defaults) {
+  return defaults.value(defaults::kRestoredNumbers) == std::string_view("leap");
+}
+
 module::History founded_history(const NodeId& network, const NodeId& first_member, uint64_t revision) {
   const Hash id = hash("aspen/history/1", {network.view(), first_member.view()});
   return {.id = to_hex(id).substr(0, 32), .since = revision};
 }
 
-Result<> begin_history(kv::StateMachine& machine, std::string id, uint64_t saved, const module::Gap& gap) {
+Result<> begin_history(kv::StateMachine& machine, std::string id, uint64_t saved, const module::Gap& gap,
+                       bool leaps) {
   ASPEN_TRY(const kv::GetReply row, machine.get({module::history_key()}, kv::Keyspace::system));
   const module::History old = row.record ? module::decode_history(row.record->value) : module::History();
   const module::History history{.id = std::move(id),
                                 .parent = old.id,
-                                .first_revision = machine.applied(),
-                                .leapt = old.leapt + machine.applied() - saved + kSequenceLeap,
+                                .first_revision = leaps ? machine.applied() : old.first_revision,
+                                .leapt = old.leapt + (leaps ? machine.applied() - saved + kSequenceLeap : 0),
                                 .gap = gap};
   return machine.amend(
       {{.transaction = {.then = {{.key = module::history_key(), .value = codec::encode(history)}}},

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "core/backup/backup_manifest.h"
+#include "core/base/defaults.h"
 #include "core/kv_service/named_store.h"
 
 namespace aspen::kv {
@@ -28,10 +29,15 @@ inline constexpr uint64_t kStoreIdsAfterRestore = uint64_t{1} << 19;
 
 uint64_t restored_revision(const RevisionRange& range, uint64_t saved, const module::Gap& gap);
 
+// Whether a member with these defaults lets the numbers leap in what it restores.
+bool numbers_leap(Defaults defaults);
+
 // A sole member at cluster version 1 cannot store a row, so a founding's id follows from its first member.
 module::History founded_history(const NodeId& network, const NodeId& first_member, uint64_t revision);
 
-// `saved` is the backup's revision. Requires: as StateMachine::amend, and the system keyspace. Blocks.
-Result<> begin_history(kv::StateMachine& machine, std::string id, uint64_t saved, const module::Gap& gap);
+// `saved` is the backup's revision. Without `leaps`, ids and sequences go on from their values in the backup.
+// Requires: as StateMachine::amend, and the system keyspace. Blocks.
+Result<> begin_history(kv::StateMachine& machine, std::string id, uint64_t saved, const module::Gap& gap,
+                       bool leaps = true);
 
 }  // namespace aspen::node

@@ -30,10 +30,11 @@ rt::Task<Result<>> restore_replica(rt::Cx& cx, rt::Lane& lane, Home& home, LogHo
   }
   ASPEN_CO_TRY(auto log, raft::LogStore::open(logs.writer(), kStoreGroup, fresh_peer(cx.env())));
   const module::Gap gap = module::Gap::between(manifest.contents.time, cx.env().wall_now());
-  raft::SnapshotMeta meta{.index = restored_revision(kDefaultStoreRange, manifest.revision(), gap),
-                          .term = manifest.origin.term,
-                          .config = {},
-                          .time = manifest.contents.time};
+  const uint64_t revision = amendment.numbers_leap
+                                ? restored_revision(kDefaultStoreRange, manifest.revision(), gap)
+                                : manifest.revision() + kRestoreLeap;
+  raft::SnapshotMeta meta{
+      .index = revision, .term = manifest.origin.term, .config = {}, .time = manifest.contents.time};
   if (ASPEN_MUTANT("node-restore-repeats-revisions")) meta.index = manifest.revision();
   meta.config.members = {
       {.peer = log.peer(), .node = node, .address = address, .role = raft::MemberRole::voter}};
@@ -54,7 +55,7 @@ rt::Task<Result<>> restore_replica(rt::Cx& cx, rt::Lane& lane, Home& home, LogHo
   const std::string id = module::new_history_id(cx.env());
   ASPEN_CO_CHECK(co_await lane.run(cx, [&]() -> Result<> {
     ASPEN_CHECK(raise_restored(*machine, amendment.holds_upgrade));
-    return begin_history(*machine, id, manifest.revision(), gap);
+    return begin_history(*machine, id, manifest.revision(), gap, amendment.numbers_leap);
   }));
   if (amendment.apply) ASPEN_CO_CHECK(co_await lane.run(cx, [&] { return amendment.apply(*machine); }));
   // The log, which is not there yet, begins after what the state says: Driver::open.

@@ -17,6 +17,7 @@ struct Amendment {
   std::vector<raft::RemovedMember> removed = {};
   const kv::Extension* extension = nullptr;
   bool holds_upgrade = false;
+  bool numbers_leap = true;
   std::function<Result<>(kv::StateMachine&)> apply = {};   // on the lane
   std::function<Result<>(BytesView chunk)> on_chunk = {};  // of the store, on the lane
 };

@@ -1,5 +1,6 @@
 // The engine's part in founding a cluster from a backup. core/modules/restore does the rest while it runs.
 #include "core/backup/backup_location.h"
+#include "core/backup/new_history.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/modules/restore/founding.h"
@@ -84,6 +85,7 @@ rt::Task<Result<>> Engine::restore(rt::Cx& cx) {
   }
   amendment.extension = &modules_->schema().extension();
   amendment.holds_upgrade = options_.upgrade_hold;
+  amendment.numbers_leap = numbers_leap(options_.defaults);
   restored_from_->rewind();
   ASPEN_CO_CHECK(co_await restore_replica(cx, *backup_lane_, *home_, *logs_, *restored_from_, key_->id(),
                                           address_, std::move(amendment)));

@@ -67,10 +67,11 @@ class FirstRows {
   Result<> go_on() {
     if (machine_.cluster_version() < kv::kClusterVersionStores) return {};
     ASPEN_TRY(const kv::GetReply history, machine_.get({module::history_key()}, kv::Keyspace::system));
-    const module::Gap gap = module::decode_history(history.record.value().value).gap;
+    const module::History begun = module::decode_history(history.record.value().value);
+    const module::Gap gap = begun.gap;
     ASPEN_TRY(const kv::GetReply last, machine_.get({stores::entry_key({})}, kv::Keyspace::system));
     uint64_t id = last.record ? coord::from_sortable(last.record->value) : 0;
-    if (machine_.cluster_version() >= kv::kClusterVersionHistories)
+    if (machine_.cluster_version() >= kv::kClusterVersionHistories && begun.leapt != 0)
       id = std::max(id, node::kStoreIdsAfterRestore);
     put(stores::entry_key({}), coord::sortable(id + store_id_leap(gap)));
     return for_each(module::Area::blob, [&](const kv::KeyRecord& row) -> Result<> {

@@ -154,6 +154,7 @@ class StoreRestorer {
         extension_(node.modules().schema().extension()),
         self_(std::move(self)),
         now_(now),
+        numbers_leap_(node::numbers_leap(node.options().defaults)),
         into_(std::move(into)) {}
 
   rt::Task<Result<>> take_all(rt::Cx& cx, rt::Lane& lane, const module::BackupSource& source) {
@@ -173,7 +174,8 @@ class StoreRestorer {
     const Bytes& chunk = std::get<Chunk>(record).bytes;
     if (!chunk.empty()) return sink_->write(chunk);
     ASPEN_CHECK(sink_->finish());
-    ASPEN_CHECK(node::begin_history(*machine_, {}, first_.revision, module::Gap::between(first_.time, now_)));
+    ASPEN_CHECK(node::begin_history(*machine_, {}, first_.revision, module::Gap::between(first_.time, now_),
+                                    numbers_leap_));
     if (into_) ASPEN_CHECK(adapt_pins(*machine_, into_->name));
     id_ = 0;
     whole_ = true;
@@ -205,6 +207,7 @@ class StoreRestorer {
   const kv::Extension& extension_;
   const raft::Member self_;
   const WallNs now_;
+  const bool numbers_leap_;
   const std::optional<Entry> into_;
   Begin first_;
   bool whole_ = false;
