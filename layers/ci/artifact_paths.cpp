@@ -67,8 +67,7 @@ class ArtifactSearch {
  public:
   ArtifactSearch(string root, bool strict) : root_(std::move(root)), strict_(strict) {}
 
-  void add_pattern(const string& written) {
-    const string pattern = plain_pattern(written);
+  void add_pattern(const string& written, const string& pattern) {
     const std::set<fs::path> found = matches_of(pattern);
     if (found.empty() && strict_) refuse(written, "is missing, or its folder is a link");
     if (found.empty()) return;
@@ -218,9 +217,10 @@ bool patterns_cover(const Strings& patterns, const string& path) {
       patterns, [&](const string& written) { return pattern_covers(plain_pattern(written), names); });
 }
 
-FoundArtifacts find_artifacts(const string& root, const Strings& patterns, bool strict) {
+FoundArtifacts find_artifacts(const string& root, const Strings& patterns, bool strict, bool whole_folders) {
   ArtifactSearch search(root, strict);
-  for (const string& pattern : patterns) search.add_pattern(pattern);
+  for (const string& pattern : patterns)
+    search.add_pattern(pattern, whole_folders ? plain_pattern(pattern) : plain_path(pattern));
   return search.result();
 }
 

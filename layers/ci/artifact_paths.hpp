@@ -25,7 +25,9 @@ bool is_within(const string& path, const string& folder);
 // Whether one of the patterns would keep a file with this plain path.
 bool patterns_cover(const Strings& patterns, const string& path);
 // Searches below `root`, and follows no link. Throws if there are too many entries. If `strict`, it also
-// throws for a pattern that matches nothing, and for what cannot be kept.
-FoundArtifacts find_artifacts(const string& root, const Strings& patterns, bool strict = true);
+// throws for a pattern that matches nothing, and for what cannot be kept. Without `whole_folders`,
+// `dist/**/*` leaves out the dotfiles of `dist`.
+FoundArtifacts find_artifacts(const string& root, const Strings& patterns, bool strict = true,
+                              bool whole_folders = true);
 
 }  // namespace ci

@@ -14,20 +14,6 @@ namespace fs = std::filesystem;
 constexpr uint64_t kClusterVersionArchives = 6;
 constexpr size_t kArtifactPartBytes = 1 << 20;
 
-void require_version_for_archives(const aspen::Node& node, const string& path, const std::stop_token& stop) {
-  const Json status = layers::parse_json(node.status().get(stop)), members = status.at("members");
-  // A sole member raises the cluster's version only when the engine needs it.
-  const uint64_t version =
-      std::max(layers::field<uint64_t>(status, "cluster_version", 0),
-               members.size() == 1 ? layers::field<uint64_t>(members[0], "version", 0) : 0);
-  if (version == 0) throw Error(Code::kUnavailable, "no member has reported the cluster's version");
-  if (version >= kClusterVersionArchives) return;
-  throw Error(Code::kLimitExceeded,
-              "the artifact " + backquoted(path) +
-                  " has links, long names or too many files for a cluster version below "
-                  "6; pack it with tar, or finish the cluster's upgrade");
-}
-
 void run_tar(const Folder& folder, Strings arguments, string_view input, Code failure,
              const std::stop_token& stop) {
   arguments.insert(arguments.begin(), {"tar", "--file=archive"});
@@ -86,6 +72,20 @@ bool has_entry(const Folder& folder, const string& path) {
 
 }  // namespace
 
+bool keeps_all_artifacts(const aspen::Node& node) {
+  return string_view(aspen_node_default(node.handle(), "ci_artifacts")) == "all";
+}
+
+bool can_store_archives(const aspen::Node& node, const std::stop_token& stop) {
+  const Json status = layers::parse_json(node.status().get(stop)), members = status.at("members");
+  // A sole member raises the cluster's version only when the engine needs it.
+  const uint64_t version =
+      std::max(layers::field<uint64_t>(status, "cluster_version", 0),
+               members.size() == 1 ? layers::field<uint64_t>(members[0], "version", 0) : 0);
+  if (version == 0) throw Error(Code::kUnavailable, "no member has reported the cluster's version");
+  return version >= kClusterVersionArchives;
+}
+
 Artifact upload_file(const Ledger& ledger, uint64_t run, const Folder& folder, const string& path,
                      const std::stop_token& stop) {
   return uploaded(ledger, run, folder.open("work/" + path), path, stop);
@@ -93,7 +93,12 @@ Artifact upload_file(const Ledger& ledger, uint64_t run, const Folder& folder, c
 
 Artifact upload_archive(const Ledger& ledger, uint64_t run, const Folder& folder, const string& path,
                         const std::set<string>& entries, const std::stop_token& stop) {
-  require_version_for_archives(ledger.node, path, stop);
+  if (!can_store_archives(ledger.node, stop)) {
+    throw Error(Code::kLimitExceeded,
+                "the artifact " + backquoted(path) +
+                    " has links, long names or too many files for a cluster version below "
+                    "6; pack it with tar, or finish the cluster's upgrade");
+  }
   return uploaded(ledger, run, packed(folder, entries, {"--no-recursion"}, stop), path, stop);
 }
 
@@ -133,6 +138,7 @@ Download::Download(const Ledger& ledger, uint64_t run, const string& step, const
     return Error(Code::kNotFound, "the step " + step + " has no artifact " + backquoted(path) +
                                       "; `aspen ci show` lists them");
   };
+  if (!passed_ && !keeps_all_artifacts(ledger.node)) throw missing();
   std::vector<Artifact> parts;
   for (const Artifact& each : state.artifacts) {
     const string place = plain_path(each.path);

@@ -7,6 +7,11 @@
 
 namespace ci {
 
+// False under the defaults with which only a step that passes has artifacts.
+bool keeps_all_artifacts(const aspen::Node& node);
+// Whether the cluster's version allows them.
+bool can_store_archives(const aspen::Node& node, const std::stop_token& stop);
+
 // These store what find_artifacts has found in the folder's `work`, with a pin of the run that expires.
 Artifact upload_file(const Ledger& ledger, uint64_t run, const Folder& folder, const string& path,
                      const std::stop_token& stop);

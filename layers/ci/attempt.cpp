@@ -76,7 +76,7 @@ class Attempt {
       if (attempted.troubled) warn(run_.title() + ": " + step.name + ": " + cause);
       log_.note(cause);
     }
-    if (ending == Ending::kFailed && started_) keep_reports(step, kept);
+    if (ending == Ending::kFailed && started_ && keeps_all_artifacts(ledger_.node)) keep_reports(step, kept);
     patiently(runner_stop_, warn, [&, deadline = Clock::now() + kRecordPatience] {
       if (Clock::now() > deadline) throw std::runtime_error("cannot store a result of " + run_.title());
       record(ending, cause);
@@ -188,7 +188,9 @@ class Attempt {
   void place_needed_artifacts(const std::stop_token& stop) {
     for (const StepState& earlier : run_.steps) {
       if (std::ranges::count(state_.needs, earlier.name) == 0) continue;
-      const auto outdated = [&](const string& path) { return is_superseded(earlier.name, path); };
+      const auto outdated = [&](const string& path) {
+        return keeps_all_artifacts(ledger_.node) && is_superseded(earlier.name, path);
+      };
       for (const Artifact& artifact : earlier.artifacts)
         patient([&] { place_artifact(ledger_, run_.run, artifact, *folder_, stop, outdated); });
     }
@@ -214,7 +216,13 @@ class Attempt {
     // A pattern such as `.` does not mean the history, which would replace that of later steps.
     if (std::error_code ignored; step.history)
       std::filesystem::rename(work + "/.git", folder_->path() + "/git", ignored);
-    const FoundArtifacts found = find_artifacts(work, step.artifacts, strict);
+    FoundArtifacts found = find_artifacts(work, step.artifacts, strict, keeps_all_artifacts(ledger_.node));
+    // Until an upgrade is finished, the dotfiles must not fail a step that has passed without them.
+    if (!found.archives.empty() && !patient([&] { return can_store_archives(ledger_.node, stop); }, stop)) {
+      found = find_artifacts(work, step.artifacts, strict, /*whole_folders=*/false);
+      if (found.archives.empty())
+        log_.note("`**/*` leaves out a folder's dotfiles, which need cluster version 6 here");
+    }
     size_t noted = 0;
     for (const string& problem : found.problems) {
       if (++noted <= kNotedProblemsMax) log_.note("not kept: " + problem);

@@ -10,6 +10,7 @@
 #include "layers/ci/purge.hpp"
 #include "layers/ci/verdict.hpp"
 #include "layers/support/basics.hpp"
+#include "layers/support/defaults.hpp"
 
 namespace ci {
 namespace {
@@ -190,7 +191,9 @@ class RunCommands {
 
   int artifact(const Ledger& ledger) {
     const Download download(ledger, number_, step_, path_, {});
-    if (!download.passed()) warn("the step " + step_ + " has not passed, so its files may be incomplete");
+    if (!download.passed())
+      warn("the step " + step_ + " has not passed, so its files may be incomplete" +
+           layers::release_hint("refused them"));
     // A regular file appears only when it is complete.
     struct stat existing = {};
     const bool direct = file_.empty() || (stat(file_.c_str(), &existing) == 0 && !S_ISREG(existing.st_mode));

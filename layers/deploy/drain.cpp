@@ -4,12 +4,15 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <csignal>
 #include <iterator>
 #include <sstream>
 
 #include "layers/deploy/files.hpp"
+#include "layers/deploy/program.hpp"
 #include "layers/deploy/strays.hpp"
+#include "layers/support/defaults.hpp"
 
 namespace deploy {
 namespace {
@@ -80,8 +83,9 @@ std::optional<ProcessStat> ProcessStat::of(pid_t id) {
 Drain::Drain(pid_t root, std::string mark, std::chrono::nanoseconds grace)
     : root_(root),
       mark_(std::move(mark)),
+      is_top_down_(layers::has_default("launcher_stop", "top_down")),
       kill_at_(Clock::now() + grace),
-      kill_rest_at_(kill_at_ + std::min(grace, kLateGraceMax)) {}
+      kill_rest_at_(is_top_down_ ? kill_at_ + std::min(grace, kLateGraceMax) : kill_at_) {}
 
 std::chrono::nanoseconds Drain::time_left() const {
   return kill_rest_at_ - Clock::now();
@@ -124,12 +128,24 @@ void Drain::terminate(pid_t id, const Processes& all) {
   for (const pid_t command : commands) terminate(command, all);
 }
 
+void Drain::warn_of_unsignalled() const {
+  const std::string hint = layers::release_hint("sent it to all processes at once");
+  const auto was_kept_waiting = [this](const auto& each) {
+    return signalled_.contains(each.second.parent) && !signalled_.contains(each.first);
+  };
+  static std::atomic_flag warned;
+  if (!hint.empty() && std::ranges::any_of(find_processes(), was_kept_waiting) && !warned.test_and_set())
+    log_line("the program used up its grace period, and its child processes may not have had SIGTERM" + hint);
+}
+
 bool Drain::poll() {
+  if (!is_top_down_) return false;
   std::erase_if(signalled_, [](const auto& each) {
     const std::optional<ProcessStat> now = ProcessStat::of(each.first);
     return !now || now->started != each.second.started;
   });
   if (Clock::now() >= kill_at_) {
+    warn_of_unsignalled();
     for (const auto& [id, process] : signalled_) kill(id, SIGKILL);
     return false;
   }

@@ -49,9 +49,11 @@ class Drain {
   static std::vector<pid_t> without_loggers(std::vector<pid_t> ids, const Processes& all);
   static std::vector<pid_t> foreground_of(pid_t shell, const Processes& all);
   void terminate(pid_t id, const Processes& all);
+  void warn_of_unsignalled() const;
 
   const pid_t root_;
   const std::string mark_;
+  const bool is_top_down_;  // otherwise poll() leaves all processes to the caller
   const Clock::time_point kill_at_, kill_rest_at_;
   Processes signalled_;
   bool began_ = false;

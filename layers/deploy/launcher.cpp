@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "layers/support/basics.hpp"
+#include "layers/support/defaults.hpp"
 #include "layers/support/store_names.hpp"
 #include "layers/support/text.hpp"
 
@@ -113,10 +114,12 @@ bool Launcher::lost_access(aspen::Code code) const {
 
 // The command replaces its client when the ticket's file has changed, and frees the earlier one.
 void Launcher::follow_ticket() {
+  if (!member_ && layers::has_default("expired_launcher", "exit")) return;  // the command ends the launcher
   if (lost_access(aspen::Code::kGrantExpired)) {
     log_line(
         "the ticket has expired; the program keeps running, but this host takes no rollouts until it has a "
-        "new ticket");
+        "new ticket" +
+        (member_ ? "" : layers::release_hint("stopped the program and exited")));
     access_.reset();
     return disconnect();
   }

@@ -15,6 +15,7 @@ constexpr size_t kPurgedRowsMax = 250;  // a batch has at most 256 unpins
 
 // Until cluster version 6, the release that knows only format 1 can be put back.
 uint32_t newest_format(Store& store, const std::string& home) {
+  if (std::string_view(aspen_node_default(store.node.handle(), "volume_format")) == "plain") return 1;
   const auto allowed = [&] {
     const Json status = parse_json(store.wait(store.node.status({store.timeout})));
     return field<uint64_t>(status, "cluster_version", 0) >= 6;

@@ -7,6 +7,7 @@
 #include "layers/offsite/prune.hpp"
 #include "layers/offsite/source.hpp"
 #include "layers/support/cli.hpp"
+#include "layers/support/defaults.hpp"
 
 namespace offsite {
 namespace {
@@ -230,6 +231,9 @@ class Shell {
       throw aspen::UsageError("--history takes at least the 8 characters that `aspen offsite list` shows");
     Repository repository = open_repository();
     const Pruned pruned = prune(repository, plan);
+    if (const string hint = layers::release_hint("applied it to all of them together");
+        pruned.histories > 1 && plan.policy.last > 0 && !hint.empty())
+      warn("--keep applies to each of the " + std::to_string(pruned.histories) + " histories" + hint);
     if (cli_.json()) return layers::print_json({{"pruned", pruned.backups}, {"freed_bytes", pruned.bytes}});
     layers::print_table({"PRUNED", "FREED_BYTES"},
                         {{std::to_string(pruned.backups), std::to_string(pruned.bytes)}});

@@ -3,9 +3,7 @@
 #include <set>
 
 namespace offsite {
-namespace {
 
-// Empty if the repository does not show one.
 string parent_of(const Lineages& backups, const Lineage& child) {
   if (child.history.empty() || !child.parent_history.empty() || child.history_since != 0)
     return child.parent_history;
@@ -16,8 +14,6 @@ string parent_of(const Lineages& backups, const Lineage& child) {
   }
   return candidates.size() == 1 ? *candidates.begin() : "";
 }
-
-}  // namespace
 
 std::map<string, string> assign_histories(const Lineages& backups) {
   std::map<string, uint64_t> last_revisions;  // of the newest backup without a history, by network

@@ -14,6 +14,9 @@ using Lineages = std::map<string, Lineage>;  // by the backups' ids
 // got in an upgrade. Otherwise its network's id stands for its history.
 std::map<string, string> assign_histories(const Lineages& backups);
 
+// The history from which that of `child` was restored. Empty if the repository does not show one.
+string parent_of(const Lineages& backups, const Lineage& child);
+
 // The ids of each history's backups, oldest first.
 std::map<string, aspen::Strings> group_by_history(const Lineages& backups);
 

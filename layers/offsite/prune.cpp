@@ -4,6 +4,8 @@
 
 #include "layers/offsite/assemble.hpp"
 #include "layers/offsite/histories.hpp"
+#include "layers/offsite/legacy/merged_histories.hpp"
+#include "layers/support/defaults.hpp"
 
 namespace offsite {
 namespace {
@@ -71,7 +73,9 @@ class Pruning {
   }
 
   void delete_backups(const PrunePlan& plan) {
-    for (const auto& [history, backups] : histories_of(plan)) {
+    const std::map<string, std::vector<Candidate>> histories = histories_of(plan);
+    pruned_.histories = histories.size();
+    for (const auto& [history, backups] : histories) {
       const std::set<string> kept =
           plan.deletes_history ? std::set<string>() : choose_verified(backups, plan);
       for (const Candidate& backup : backups) {
@@ -129,7 +133,10 @@ class Pruning {
   // The backups that the plan concerns. One whose recipe is damaged ages with the next readable one. It could
   // be the last of a lost cluster, so a backup prunes it only between two of its own history.
   std::map<string, std::vector<Candidate>> histories_of(const PrunePlan& plan) const {
-    const std::map<string, string> names = assign_histories(lineages_);
+    const std::map<string, string> names =
+        plan.history.empty() && layers::has_default("backup_histories", "false")
+            ? legacy::merged_histories(lineages_, plan.own_backup)
+            : assign_histories(lineages_);
     const auto own = lineages_.find(plan.own_backup);
     if (!plan.own_backup.empty() && own == lineages_.end()) return {};
     const auto is_concerned = [&](const string& id, const string& history) {

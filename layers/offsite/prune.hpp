@@ -18,6 +18,7 @@ struct PrunePlan {
 struct Pruned {
   uint64_t backups = 0;
   uint64_t bytes = 0;
+  size_t histories = 0;      // to which the policy was applied
   std::set<string> damaged;  // the backups that use a pack in which this pruning has read damage
 };
 

@@ -1,6 +1,7 @@
 #include "layers/offsite/report.hpp"
 
 #include "layers/offsite/cadence.hpp"
+#include "layers/support/defaults.hpp"
 
 namespace offsite {
 namespace {
@@ -64,7 +65,8 @@ bool Report::update(const Repository& repository) {
   if (name_ != first_name_ && name_ != name) report_loss(repository.place());
   name_ = name;
   report_.succeeded_ms = succeeded_ms;
-  report_.period = period_ > aspen::Duration() ? period_ : usual_interval(starts_ms_);
+  const bool infers = period_ == aspen::Duration() && layers::has_default("backup_interval", "inferred");
+  report_.period = infers ? usual_interval(starts_ms_) : period_;
   report_.remedy = kRunRemedy;
   if (report_.period != period_)
     report_.remedy += "; if its usual interval has changed, give it --expect-every";

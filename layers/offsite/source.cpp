@@ -7,6 +7,7 @@
 #include "layers/offsite/histories.hpp"
 #include "layers/offsite/outside.hpp"
 #include "layers/offsite/progress.hpp"
+#include "layers/support/defaults.hpp"
 #include "layers/support/process.hpp"
 
 namespace offsite {
@@ -56,8 +57,9 @@ string choose_backup(const Repository& repository, bool takes_newest) {
   const string remedy = "name a backup as " + repository.place() +
                         "/ID. The newest of each history: " + choices +
                         ". `aspen offsite list` shows their sizes";
-  if (!takes_newest) fail(Code::kInvalidArgument, doubt + remedy);
-  warn(doubt + "using " + newest + ". A restore must " + remedy);
+  if (!takes_newest && !layers::has_default("backup_histories", "false"))
+    fail(Code::kInvalidArgument, doubt + remedy + layers::release_hint("took the newest"));
+  warn(doubt + "using " + newest + (takes_newest ? ". A restore must " : ". For another, ") + remedy);
   return newest;
 }
 
@@ -102,6 +104,9 @@ class Source {
   void check_outside(const std::function<aspen::Node()>& connect) const {
     if (recipe_.outside_blobs == 0) return;
     const auto unchecked = [](const string& why) { warn("its outside objects were not checked: " + why); };
+    if (layers::has_default("verify_outside", "false"))
+      return unchecked(
+          "under these defaults `aspen verify` does not read those, and `aspen health` checks them");
     if (recipe_.outside_lists.empty()) return unchecked("an earlier release made it, and did not list them");
     if (variable("ASPEN_TICKET").empty())
       return unchecked("set ASPEN_TICKET to a cluster that has their outside stores");
@@ -121,6 +126,8 @@ class Source {
     }
     if (check.lost() == check.blobs() && network != recipe_.network_id)
       return unchecked("the cluster of ASPEN_TICKET is another network, and its stores have none of them");
+    if (const string hint = layers::release_hint("did not check them"); check.lost() > 0 && !hint.empty())
+      warn("lost outside objects fail the check" + hint);
     if (check.lost() > 0)
       fail(Code::kCorrupt, "outside storage has lost " + std::to_string(check.lost()) +
                                " of the blobs of backup " + id_ +

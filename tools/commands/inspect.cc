@@ -1,4 +1,5 @@
 // aspen inspect: what the programs of a cluster are doing, and what they wait for.
+#include "tools/support/command_defaults.h"
 #include "tools/support/mesh_client.h"
 
 namespace aspen::tools {
@@ -75,13 +76,15 @@ Result<int> inspect_nodes(const Common& common, const InspectArguments& argument
   options.engine = arguments.engine ? 1 : 0;
   TOOLS_TRY(const Op op, client.run(Kind::READ, aspen_inspect, options));
   Json rows = Json::array();
+  const bool hides_idle =
+      common.format != Format::JSON && !arguments.idle && has_default("idle_waits", "hide");
   size_t hidden = 0;
   std::vector<size_t> depths{0};  // of a row's children, by its id
   for (const aspen_activity_t* row : records(aspen_op_activity_list, op)) {
     const size_t depth = depths[row->parent];
     depths.push_back(depth + 1);
     if (row->node == client.id()) continue;
-    if (common.format != Format::JSON && !arguments.idle && is_idle(*row)) {
+    if (hides_idle && is_idle(*row)) {
       ++hidden;
       continue;
     }

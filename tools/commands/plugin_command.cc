@@ -9,6 +9,7 @@
 
 #include "capi/include/aspen_plugin.h"
 #include "core/base/blocked_signals.h"
+#include "tools/support/command_defaults.h"
 #include "tools/support/json_input.h"
 #include "tools/support/named_stores.h"
 #include "tools/support/streams.h"
@@ -198,7 +199,7 @@ Result<int> run_own_command(const Common& common, PluginArguments& arguments, si
       {item, static_cast<int>(arguments.own.size()), argv.data(), settings.data(), settings.size(),
        timed ? common.timeout_ns : 0, OwnCommand::open, OwnCommand::set_failure},
       common,
-      is_launcher(arguments.own)};
+      is_launcher(arguments.own) && has_default("expired_launcher", "wait")};
   const int status = with_plain_streams([&] { return arguments.manifest->run(&command); });
   if (command.guard) TOOLS_CHECK(command.guard->finish());
   if (command.node && !*command.node && status != kExitOk) return std::unexpected(command.node->error());

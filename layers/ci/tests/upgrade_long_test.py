@@ -53,6 +53,10 @@ class Upgrade(TeamCase):
         self.assertIn(
             "finish the cluster's upgrade", repo.wait(1, "failed")["steps"][0]["error"]
         )
+        # Without its dotfiles, this folder needs no archive.
+        script = "mkdir -p dist/.cache; touch dist/page; ln -s ../page dist/.cache/link"
+        repo.push(steps(a={"run": script, "artifacts": ["dist/**/*"]}))
+        self.assertEqual([each["path"] for each in repo.wait(2)["steps"][0]["artifacts"]], ["dist/page"])
 
 
 if __name__ == "__main__":
