@@ -1,5 +1,7 @@
 #include "core/modules/rpc/client.h"
 
+#include "core/base/conflict.h"
+#include "core/base/defaults_gen.h"
 #include "core/module/peer_table.h"
 #include "core/module/tasks.h"
 #include "core/net/limits.h"
@@ -20,13 +22,14 @@ std::unexpected<Error> stream_was_closed() {
 
 }  // namespace
 
-Client::Client(const module::Context& context, mesh::Mesh& mesh)
+Client::Client(const module::Context& context, mesh::Mesh& mesh, ReleaseRules rules)
     : context_(context),
       mesh_(mesh),
+      rules_(rules),
       directory_(static_cast<uint32_t>(context.identity.session)),
-      unary_(context, mesh, directory_),
-      large_(context, mesh, directory_),
-      streaming_(context, mesh, directory_) {
+      unary_(context, mesh, directory_, rules.waits_in_silence),
+      large_(context, mesh, directory_, rules.waits_in_silence),
+      streaming_(context, mesh, directory_, rules.waits_in_silence) {
   large_.caller().share_choices_with(unary_.caller());
   streaming_.caller().share_choices_with(unary_.caller());
 }
@@ -38,7 +41,15 @@ Caller& Client::caller_for(const OutgoingCall& call) {
 
 Result<Client::Plan> Client::check(std::string_view target, Shape shape, Body& request,
                                    CallOptions& options) const {
-  drop_malformed_trace(options.headers);
+  if (drop_malformed_trace(options.headers)) {
+    if (std::string_view(rules_.defaults.value(defaults::kBadTraceparent)) == "refuse") {
+      return fail(Code::INVALID_ARGUMENT,
+                  "cannot call {}: its traceparent is not valid; use 00-TRACE-PARENT-FLAGS with 32, 16 and 2 "
+                  "lowercase hex digits",
+                  shown(target));
+    }
+    warn_of_conflict(rules_.defaults, defaults::kBadTraceparent, "a call with a malformed traceparent runs");
+  }
   ASPEN_TRY(const Target parts, parse_target(target));
   ASPEN_CHECK(module::authorize(context_.identity.membership, module::Action::call, parts.service));
   const BodyView body = BodyView::share(request.data, request.encoding);
@@ -293,7 +304,9 @@ rt::Task<Result<std::vector<Body>>> Client::next_parts(rt::Cx& cx, uint64_t stre
       co_return std::unexpected(interrupted(call.target, waited.error(), Applied::MAYBE, detail));
     }
   }
-  if (ASPEN_MUTANT("rpc-closed-stream-looks-complete")) co_return std::vector<Body>();
+  if (std::string_view(rules_.defaults.value(defaults::kClosedStream)) == "end" ||
+      ASPEN_MUTANT("rpc-closed-stream-looks-complete"))
+    co_return std::vector<Body>();
   co_return stream_was_closed();
 }
 
@@ -322,7 +335,12 @@ rt::Task<Result<std::vector<ServiceInfo>>> Client::services(rt::Cx& cx) {
 }
 
 void Client::on_liveness(const net::Connection& connection) {
-  for (Lane* lane : {&unary_, &large_, &streaming_}) lane->caller().liveness_changed(connection.peer());
+  const bool outlasts = connection.liveness() == net::Liveness::unreachable && !rules_.has_silence_timeout;
+  for (Lane* lane : {&unary_, &large_, &streaming_}) {
+    lane->caller().liveness_changed(connection.peer());
+    if (outlasts && lane->caller().open_calls(connection.peer()) > 0)
+      warn_of_conflict(rules_.defaults, defaults::kSilentCalls, "a call waits for a provider that is silent");
+  }
 }
 
 void Client::on_connected(net::Connection& connection) {

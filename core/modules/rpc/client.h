@@ -5,13 +5,14 @@
 
 #include "core/modules/rpc/attempts.h"
 #include "core/modules/rpc/lane.h"
+#include "core/modules/rpc/release_rules.h"
 #include "core/rt/idle_time.h"
 
 namespace aspen::rpc {
 
 class Client {
  public:
-  Client(const module::Context& context, mesh::Mesh& mesh);
+  Client(const module::Context& context, mesh::Mesh& mesh, ReleaseRules rules);
 
   // As in Rpc.
   rt::Task<Result<Body>> call(rt::Cx& cx, std::string&& target, Body&& request, CallOptions&& options);
@@ -57,7 +58,7 @@ class Client {
     bool pinned = false;  // as in OutgoingCall
   };
 
-  // The result borrows from the arguments. Drops a malformed trace context from `options`.
+  // The result borrows from the arguments. May drop a malformed trace context from `options`.
   Result<Plan> check(std::string_view target, Shape shape, Body& request, CallOptions& options) const;
   // Most calls have no options and a known provider. Their frame is small enough for the FrameCache.
   rt::Task<Result<Body>> call_without_options(rt::Cx& cx, std::string target, Body request);
@@ -90,6 +91,7 @@ class Client {
 
   module::Context context_;
   mesh::Mesh& mesh_;
+  const ReleaseRules rules_;
   const CallOptions no_options_;
   Directory directory_;
   rt::Notify provider_added_;

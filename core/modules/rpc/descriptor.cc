@@ -1,3 +1,4 @@
+#include "core/base/defaults_gen.h"
 #include "core/module/wiring.h"
 #include "core/modules/rpc/limits.h"
 #include "core/modules/rpc/rpc.h"
@@ -33,7 +34,11 @@ constexpr module::Limit kLimits[] = {
 };
 
 module::Made make_module(const module::Wiring& wiring) {
-  return Rpc::make(wiring.context, wiring.get<mesh::Mesh>());
+  const auto& options = wiring.node.options();
+  ReleaseRules rules{options.defaults, options.network.silence_timeout != 0};
+  rules.waits_in_silence =
+      rules.has_silence_timeout || std::string_view(rules.defaults.value(defaults::kSilentCalls)) == "wait";
+  return Rpc::make(wiring.context, wiring.get<mesh::Mesh>(), rules);
 }
 
 }  // namespace

@@ -18,9 +18,13 @@ Body* body_of(auto& frame) {
 
 }  // namespace
 
-FrameStream::FrameStream(rt::Executor& executor, net::Stream& stream, Callbacks callbacks)
+FrameStream::FrameStream(rt::Executor& executor, net::Stream& stream, Callbacks callbacks, bool patient)
     : stream_(stream), callbacks_(std::move(callbacks)), backlog_(executor, stream, kBacklogBytesMax) {
-  stream.make_patient(std::move(callbacks_.has_calls));
+  if (patient) {
+    stream.make_patient(std::move(callbacks_.has_calls));
+  } else {
+    stream.await_while(std::move(callbacks_.has_calls));
+  }
   stream.on_frame([this](Bytes bytes) {
     const Result<> handled = head_ ? receive_body(std::move(bytes)) : receive(bytes);
     if (!handled) close(handled.error());

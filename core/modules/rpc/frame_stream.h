@@ -19,7 +19,8 @@ class FrameStream {
     std::function<bool()> has_calls;
   };
 
-  FrameStream(rt::Executor& executor, net::Stream& stream, Callbacks callbacks);
+  // Unless it is `patient`, it closes as soon as the peer is unreachable.
+  FrameStream(rt::Executor& executor, net::Stream& stream, Callbacks callbacks, bool patient);
 
   // False when the frame was not sent; `writable` or `closed` follows.
   bool try_send(const Frame& frame);

@@ -11,9 +11,10 @@ std::string describe_provider(const mesh::Mesh& mesh, const NodeId& node) {
   return process.program.empty() ? node.short_string() : module::describe(node, process);
 }
 
-Lane::Lane(const module::Context& context, const mesh::Mesh& mesh, Directory& directory)
+Lane::Lane(const module::Context& context, const mesh::Mesh& mesh, Directory& directory, bool patient)
     : context_(context),
       mesh_(mesh),
+      patient_(patient),
       caller_(*this, directory),
       alarm_(context.executor, [this] { caller_.tick(); }) {}
 
@@ -42,7 +43,7 @@ Result<> Lane::attach(net::Connection& connection) {
             caller_.lost(node, why);
           },
       .has_calls = [this, node] { return caller_.open_calls(node) > 0; }};
-  links_.try_emplace(node, context_.executor, *stream, std::move(callbacks));
+  links_.try_emplace(node, context_.executor, *stream, std::move(callbacks), patient_);
   send(node, frame::Ping{});
   return {};
 }

@@ -22,7 +22,7 @@ std::string describe_provider(const mesh::Mesh& mesh, const NodeId& node);
 
 class Lane final : private Caller::Io {
  public:
-  Lane(const module::Context& context, const mesh::Mesh& mesh, Directory& directory);
+  Lane(const module::Context& context, const mesh::Mesh& mesh, Directory& directory, bool patient);
 
   // Takes only AwaitedCalls.
   Caller& caller() { return caller_; }
@@ -55,6 +55,7 @@ class Lane final : private Caller::Io {
 
   module::Context context_;
   const mesh::Mesh& mesh_;
+  const bool patient_;  // as in FrameStream
   Caller caller_;
   Alarm alarm_;
   std::set<NodeId> dialing_;

@@ -54,13 +54,14 @@ void Provider::set_grace(uint64_t service, DurationNs grace) {
   limit_running_calls(service, grace);
 }
 
-void Provider::extend_grace(uint64_t service, DurationNs grace) {
+bool Provider::extend_grace(uint64_t service, DurationNs grace) {
   const auto found = services_.find(service);
-  if (found == services_.end() || found->second.grace_chosen) return;
+  if (found == services_.end() || found->second.grace_chosen) return false;
   for (auto& [id, call] : calls_) {
     if (call.service == service && call.running)
       set_deadline(call, std::min(call.caller_deadline, std::max(call.deadline, io_.now() + grace)));
   }
+  return true;
 }
 
 void Provider::limit_running_calls(uint64_t service, DurationNs grace) {

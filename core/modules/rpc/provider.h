@@ -52,8 +52,9 @@ class Provider {
   void close_service(uint64_t service, DurationNs grace = kCloseGraceTime);
   // The running calls of a closed service end `grace` from now, or at their own deadlines.
   void set_grace(uint64_t service, DurationNs grace);
-  // The same, but only to lengthen the default: it leaves a grace period that the program chose.
-  void extend_grace(uint64_t service, DurationNs grace);
+  // The same, but only to lengthen the default: it leaves a grace period that the program chose, and then
+  // returns false.
+  bool extend_grace(uint64_t service, DurationNs grace);
   // True until the service is closed and its calls have ended.
   bool has_service(uint64_t service) const { return services_.contains(service); }
   bool has_calls_except_from(const NodeId& caller) const;

@@ -10,8 +10,8 @@ namespace {
 
 class RpcModule final : public Rpc, public module::Inspected {
  public:
-  RpcModule(const module::Context& context, mesh::Mesh& mesh)
-      : identity_(context.identity), client_(context, mesh), server_(context, mesh) {
+  RpcModule(const module::Context& context, mesh::Mesh& mesh, ReleaseRules rules)
+      : identity_(context.identity), client_(context, mesh, rules), server_(context, mesh, rules) {
     mesh.listen([this](const mesh::Change& change) { client_.on_change(change); });
   }
 
@@ -154,8 +154,8 @@ void Rpc::fail_with_stack(uint64_t service, uint64_t call, const std::string& me
   fail(service, call, with_stack(message, stack));
 }
 
-std::unique_ptr<Rpc> Rpc::make(const module::Context& context, mesh::Mesh& mesh) {
-  return std::make_unique<RpcModule>(context, mesh);
+std::unique_ptr<Rpc> Rpc::make(const module::Context& context, mesh::Mesh& mesh, ReleaseRules rules) {
+  return std::make_unique<RpcModule>(context, mesh, rules);
 }
 
 }  // namespace aspen::rpc

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "core/modules/mesh/mesh.h"
+#include "core/modules/rpc/release_rules.h"
 #include "core/modules/rpc/types.h"
 
 namespace aspen::rpc {
@@ -17,7 +18,7 @@ inline constexpr uint64_t kLeftStream = 0;
 
 class Rpc : public module::Module {
  public:
-  static std::unique_ptr<Rpc> make(const module::Context& context, mesh::Mesh& mesh);
+  static std::unique_ptr<Rpc> make(const module::Context& context, mesh::Mesh& mesh, ReleaseRules rules);
 
   // The task's deadline and cancellation reach the handler. Errors: REMOTE_ERROR from the handler; NOT_FOUND
   // (method); DEADLINE_EXCEEDED, which names the service if it had no provider.

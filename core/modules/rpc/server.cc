@@ -1,16 +1,17 @@
 #include "core/modules/rpc/server.h"
 
+#include "core/base/conflict.h"
+#include "core/base/defaults_gen.h"
 #include "core/base/mutant.h"
 #include "core/modules/rpc/validate.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::rpc {
 
-Server::Server(const module::Context& context, mesh::Mesh& mesh)
-    : context_(context),
-      mesh_(mesh),
-      provider_(*this),
-      alarm_(context.executor, [this] { provider_.tick(now()); }) {}
+Server::Server(const module::Context& context, mesh::Mesh& mesh, ReleaseRules rules)
+    : context_(context), mesh_(mesh), rules_(rules), provider_(*this), alarm_(context.executor, [this] {
+        provider_.tick(now());
+      }) {}
 
 rt::Task<Result<uint64_t>> Server::serve(rt::Cx& cx, std::string name, std::vector<std::string> methods,
                                          ServeOptions options) {
@@ -97,14 +98,20 @@ void Server::close_service(uint64_t service, DurationNs grace) {
 rt::Task<Result<>> Server::drain_service(rt::Cx& cx, uint64_t service, DurationNs grace) {
   ASPEN_CO_CHECK(check_options(ServeOptions{.grace = grace}));
   close_service(service);
+  const TimeNs default_end = now() + kCloseGraceTime;
+  bool extended = false;
   if (grace > 0) {
     provider_.set_grace(service, grace);
-  } else if (cx.deadline() != kNever) {
-    provider_.extend_grace(service, std::min(cx.deadline() - now() - kDrainMargin, kGraceTimeMax));
+  } else if (cx.deadline() != kNever &&
+             std::string_view(rules_.defaults.value(defaults::kDrainGrace)) == "timeout") {
+    extended = provider_.extend_grace(service, std::min(cx.deadline() - now() - kDrainMargin, kGraceTimeMax));
   }
   while (provider_.has_service(service) && !ASPEN_MUTANT("rpc-drain-does-not-wait")) {
     ASPEN_CO_CHECK(co_await draining_.wait(cx));
   }
+  if (extended && now() > default_end + kSecond)
+    warn_of_conflict(rules_.defaults, defaults::kDrainGrace,
+                     "the timeout of a drain lengthens its grace period");
   co_return Result<>();
 }
 
@@ -131,7 +138,7 @@ void Server::accept(net::Stream& stream) {
             session_closed_.notify_all();
           },
       .has_calls = [this, session] { return provider_.has_calls_in(session); }};
-  sessions_.try_emplace(session, context_.executor, stream, std::move(callbacks));
+  sessions_.try_emplace(session, context_.executor, stream, std::move(callbacks), rules_.waits_in_silence);
 }
 
 rt::Task<Result<>> Server::stop(rt::Cx& cx) {

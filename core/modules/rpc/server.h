@@ -7,13 +7,14 @@
 #include "core/modules/rpc/frame_stream.h"
 #include "core/modules/rpc/pause_guard.h"
 #include "core/modules/rpc/provider.h"
+#include "core/modules/rpc/release_rules.h"
 #include "core/rt/notify.h"
 
 namespace aspen::rpc {
 
 class Server final : private Provider::Io {
  public:
-  Server(const module::Context& context, mesh::Mesh& mesh);
+  Server(const module::Context& context, mesh::Mesh& mesh, ReleaseRules rules);
 
   // As in Rpc.
   rt::Task<Result<uint64_t>> serve(rt::Cx& cx, std::string name, std::vector<std::string> methods,
@@ -60,6 +61,7 @@ class Server final : private Provider::Io {
 
   module::Context context_;
   mesh::Mesh& mesh_;
+  const ReleaseRules rules_;
   Provider provider_;
   Alarm alarm_;
   PauseGuard pauses_{context_.executor};

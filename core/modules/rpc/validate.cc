@@ -148,14 +148,15 @@ Result<> check_body(const char* what, const BodyView& body) {
               static_cast<int>(body.encoding));
 }
 
-void drop_malformed_trace(module::Headers& headers) {
+bool drop_malformed_trace(module::Headers& headers) {
   const auto is_malformed = [](const module::Header& header) {
     return header.name == "traceparent" && !is_traceparent(header.value);
   };
-  if (std::ranges::none_of(headers, is_malformed)) return;
+  if (std::ranges::none_of(headers, is_malformed)) return false;
   std::erase_if(headers, [](const module::Header& header) {
     return header.name == "traceparent" || header.name == "tracestate";
   });
+  return true;
 }
 
 Result<> check_options(const CallOptions& options, Shape shape) {

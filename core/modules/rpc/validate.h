@@ -18,7 +18,8 @@ Result<mesh::Offer> make_offer(const std::string& service, const std::vector<std
 // Checks the size, and that a JSON body follows RFC 8259. `what` is its noun in the error: "request".
 Result<> check_body(const char* what, const BodyView& body);
 // Removes traceparent and tracestate unless the first follows W3C Trace Context, as its section 4.3 asks.
-void drop_malformed_trace(module::Headers& headers);
+// Returns whether it did.
+bool drop_malformed_trace(module::Headers& headers);
 Result<> check_options(const CallOptions& options, Shape shape);
 Result<> check_options(const ServeOptions& options);
 
