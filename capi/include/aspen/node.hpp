@@ -133,8 +133,10 @@ class Node : public detail::StoreOperations {
     for (const auto& method : methods) names.push_back(method.first);
     const char* by_default = aspen_node_default(handle(), "inherit_lifetime");
     method_options.inherit_lifetime |= by_default != nullptr && std::string_view(by_default) == "true";
+    const char* abandoned = aspen_node_default(handle(), "abandoned_streams");
+    const bool stops_reads = abandoned == nullptr || std::string_view(abandoned) == "release";
     return detail::run_server([&] { return rpc_serve(name, names, options); },
-                              detail::ServiceDispatcher{std::move(methods), method_options});
+                              detail::ServiceDispatcher{std::move(methods), method_options, stops_reads});
   }
 
   // Hosts a kind of actors. When the host is closed, running calls end and further ones go to other hosts.

@@ -66,6 +66,8 @@ std::thread start_thread(Function function) {
       function();
     });
   } catch (const std::system_error& error) {
+    const char* rule = aspen_node_default(nullptr, "thread_errors");
+    if (rule != nullptr && std::string_view(rule) == "system") throw;
     Error refusal(Code::kOverloaded,
                   std::string("cannot start a thread: ") + error.what() +
                       "; raise `ulimit -u`, or the container's limit of processes or memory");
@@ -119,7 +121,7 @@ class Pool {
     if (lanes_.size() <= threads_.size() || threads_.size() == kHandlerThreadsMax) return;
     try {
       add_thread();
-    } catch (const Error&) {
+    } catch (const std::runtime_error&) {
       // The job waits for one of the other threads.
     }
   }

@@ -185,7 +185,8 @@ struct ServiceDispatcher {
     Origin origin{request.handler};
     if (options.inherit_lifetime && !options.outlive_call) {
       origin.lifetime.reset(aspen_lifetime_new(request.timeout.count()), aspen_lifetime_free);
-    } else if (request.kind == RequestKind::kStream || request.kind == RequestKind::kDuplex) {
+    } else if (stops_reads &&
+               (request.kind == RequestKind::kStream || request.kind == RequestKind::kDuplex)) {
       origin.lifetime.reset(aspen_lifetime_new_for_reads(), aspen_lifetime_free);
     }
     pool.post(id, [this, &service, origin, request = std::move(request)](std::stop_token token) mutable {
@@ -200,6 +201,7 @@ struct ServiceDispatcher {
 
   Methods methods;
   MethodOptions options{};
+  bool stops_reads = true;  // of a streaming method whose caller has gone
 };
 
 }  // namespace detail
