@@ -4,9 +4,11 @@ package aspen
 
 import (
 	"fmt"
+	"log"
 	"os"
 	"sort"
 	"strings"
+	"sync"
 )
 
 const defaultsVariable = "ASPEN_DEFAULTS"
@@ -24,6 +26,19 @@ func defaultsOf(release string) releaseDefaults {
 		return defaults
 	}
 	return unstatedDefaults
+}
+
+var warnedConflicts sync.Map
+
+// warnOfConflict logs once that a program which names no release gets another result than release 0.3 gave.
+func warnOfConflict(release, behaviour string) {
+	if release != "" {
+		return
+	}
+	if _, warned := warnedConflicts.LoadOrStore(behaviour, nil); !warned {
+		log.Printf("aspen: %s, unlike in release 0.3; set ASPEN_DEFAULTS=0.3 for a program of that release, "+
+			"or else state Defaults", behaviour)
+	}
 }
 
 func checkRelease(release string) error {

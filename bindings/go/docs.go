@@ -182,7 +182,7 @@ func (d *Document) watch(ctx context.Context, members map[string]any) (*Stream[D
 		}
 		return update, nil
 	}, parts.Close)
-	updates.isCall, updates.isEndless = true, true
+	updates.isCall, parts.cutFor = true, nil // a watch has no end to cut short
 	return updates, nil
 }
 

@@ -109,7 +109,7 @@ func (c *valueCheck) visitValid(value reflect.Value, depthLeft int) *FieldError 
 		if fault := checkFragile(value, layout.fragile); fault != nil {
 			return fault
 		}
-		if layout.opaque && (layout.pointerMarshals || !value.IsZero()) && layout.fragile == nil {
+		if layout.opaque && (layout.pointerMarshals || !value.IsZero()) && (layout.fragile == nil || !checksMessages()) {
 			remedy := "convert it, or pass a pointer to a type with MarshalJSON"
 			return &FieldError{Fault: fmt.Sprintf("%s has no exported fields, and would arrive empty; %s", value.Type(), remedy)}
 		}

@@ -249,8 +249,10 @@ func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket, ke
 	}
 	defer op.free()
 	node := newNode(C.aspen_op_take_node(op.result.op), namesRelease(options.Defaults))
-	// A finalizer runs outside the bubble, and so cannot close a node of one.
-	if servesPeers(mode, options) || inBubble() {
+	noteProtobufRelease(node.defaults)
+	if inBubble() { // a finalizer runs outside the bubble, and so cannot close a node of one
+		node.retainHandle(nil)
+	} else if servesPeers(mode, options) {
 		node.retain()
 	}
 	return node, nil
@@ -364,7 +366,7 @@ const lateCloseWait = time.Second
 // waits up to a second, so that the last messages are sent before the program exits.
 func (n *Node) Close(ctx context.Context) error {
 	patience := ctx
-	if ctx.Err() != nil {
+	if ctx.Err() != nil && defaultsOf(n.defaults).lateClose == "wait" {
 		var cancel context.CancelFunc
 		patience, cancel = context.WithTimeout(context.Background(), lateCloseWait)
 		defer cancel()
@@ -382,6 +384,9 @@ func (n *Node) Close(ctx context.Context) error {
 	case <-n.closed:
 		return n.closeErr
 	case <-patience.Done():
+		if patience != ctx {
+			warnOfConflict(n.defaults, "Close waits for a second although its context is done")
+		}
 		return contextError(ctx, "while the node was closing; it goes on")
 	}
 }

@@ -72,3 +72,6 @@ func TestExitPassesFromADaemonThroughLinkedJobs(t *testing.T) {
 		}
 	})
 }
+
+// Programs of release 0.3 may compare the type.
+var _ = Scope{} == Scope{}

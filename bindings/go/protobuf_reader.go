@@ -101,7 +101,7 @@ func rawMessageRemedy(into any) string {
 // to the decoder.
 func conformMessages(data []byte, into any) ([]byte, *FieldError) {
 	declared := reflect.TypeOf(into)
-	if !messageLayoutOf(declared).holdsMessage {
+	if !messageLayoutOf(declared).holdsMessage || !checksMessages() {
 		return data, nil
 	}
 	var plain any
@@ -109,7 +109,11 @@ func conformMessages(data []byte, into any) ([]byte, *FieldError) {
 		return data, nil
 	}
 	var reader messageReader
-	if fault := reader.visit(plain, declared, false); fault != nil || !reader.renamed {
+	fault := reader.visit(plain, declared, false)
+	if fault != nil {
+		warnOfConflict(protobufRelease(), "a protobuf message that JSON would change is refused")
+	}
+	if fault != nil || !reader.renamed {
 		return data, fault
 	}
 	data, err := json.Marshal(plain)

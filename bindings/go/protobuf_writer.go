@@ -4,14 +4,37 @@ package aspen
 
 import (
 	"fmt"
+	"os"
 	"reflect"
 	"strings"
+	"sync/atomic"
 )
 
 // A generated protobuf message is a struct with JSON tags, and travels like any other. Some of its contents do not
 // survive encoding/json. They are found by reflection, so that this package needs no protobuf library.
 
 const messageRemedy = "send the bytes of proto.Marshal, and read them with proto.Unmarshal"
+
+// Encoding needs no node. So the first node that checks messages decides for the process, or else the last one.
+var protobufNode atomic.Pointer[string]
+
+func noteProtobufRelease(release string) {
+	for {
+		old := protobufNode.Load()
+		if old != nil && defaultsOf(*old).protobufJson == "checked" || protobufNode.CompareAndSwap(old, &release) {
+			return
+		}
+	}
+}
+
+func protobufRelease() string {
+	if release := protobufNode.Load(); release != nil {
+		return *release
+	}
+	return strings.TrimSpace(os.Getenv(defaultsVariable))
+}
+
+func checksMessages() bool { return defaultsOf(protobufRelease()).protobufJson == "checked" }
 
 // isProtobuf is also true for a struct that embeds a message.
 func isProtobuf(declared reflect.Type) bool {
@@ -84,7 +107,8 @@ func tagOption(tag, option string) string {
 
 func checkFragile(message reflect.Value, fields []fragileField) *FieldError {
 	for _, field := range fields {
-		if value, err := message.FieldByIndexErr(field.index); err == nil && field.isLost(value) {
+		if value, err := message.FieldByIndexErr(field.index); err == nil && field.isLost(value) && checksMessages() {
+			warnOfConflict(protobufRelease(), "a protobuf message that JSON would change is refused")
 			return &FieldError{Fault: fmt.Sprintf("JSON would lose %s of the protobuf message %s; %s", field.what, message.Type(),
 				messageRemedy)}
 		}

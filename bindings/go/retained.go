@@ -12,8 +12,12 @@ type retention struct {
 	handle any // nil: the node itself
 }
 
-// retain keeps the node from the garbage collector until it is closed.
-func (n *Node) retain() { n.retainHandle(nil) }
+// retain keeps the node from the garbage collector until it is closed, if its release says so.
+func (n *Node) retain() {
+	if defaultsOf(n.defaults).droppedNodes == "keep" {
+		n.retainHandle(nil)
+	}
+}
 
 // retainHandle keeps a handle and its node from the garbage collector, until releaseHandle or until the node is closed.
 func (n *Node) retainHandle(handle any) {

@@ -53,7 +53,7 @@ func replyStream(ctx context.Context, target string, handle *apiRpcStream, metad
 func callStream(ctx context.Context, node *Node, target string, fetch func(context.Context) ([]Body, error),
 	release func()) *Stream[Body] {
 	stream := newStream(fetch, release)
-	stream.isCall = true
+	stream.isCall, stream.cutFor = true, node.nodeState
 	if ctx.Done() != nil {
 		go func() {
 			select {

@@ -16,7 +16,7 @@ type Scope struct {
 	handle *apiScope
 	closed atomic.Bool
 	outer  *Scope
-	inner  sync.Map // its open inner scopes, as keys
+	inner  *sync.Map // its open inner scopes, as keys; a pointer, so that the type is comparable
 }
 
 // ScopeOptions are the options of a scope. The zero value has the defaults.
@@ -33,7 +33,7 @@ func (n *Node) Scope(ctx context.Context, o ScopeOptions) (*Scope, error) {
 		return nil, err
 	}
 	n.retainHandle(handle)
-	return &Scope{node: n, handle: handle}, nil
+	return &Scope{node: n, handle: handle, inner: new(sync.Map)}, nil
 }
 
 // Scope opens an inner scope, which ends before this one and has its Lease.
@@ -43,7 +43,7 @@ func (s *Scope) Scope(ctx context.Context, o ScopeOptions) (*Scope, error) {
 		return nil, err
 	}
 	s.node.retainHandle(handle)
-	inner := &Scope{node: s.node, handle: handle, outer: s}
+	inner := &Scope{node: s.node, handle: handle, outer: s, inner: new(sync.Map)}
 	s.inner.Store(inner, nil)
 	return inner, nil
 }

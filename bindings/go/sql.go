@@ -83,7 +83,7 @@ func (n *Node) SQLWith(ctx context.Context, options SQLOptions, query string, pa
 		}
 		return rows.take(part) // only the last part can lack rows
 	}, release)
-	rows.isCall = true
+	rows.isCall, rows.cutFor = true, n.nodeState
 	if rows.unread, err = rows.take(first); err != nil {
 		release()
 		return nil, err

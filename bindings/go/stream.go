@@ -12,10 +12,10 @@ import (
 // A Stream is a sequence of messages, peers or parts of a reply. Several goroutines may read it; each item goes to one
 // of them. Close it when done.
 type Stream[T any] struct {
-	fetch     func(context.Context) ([]T, error) // an empty batch is the end
-	release   func()
-	isCall    bool
-	isEndless bool // a call that only watches, so closing it cuts nothing short
+	fetch   func(context.Context) ([]T, error) // an empty batch is the end
+	release func()
+	isCall  bool
+	cutFor  *nodeState // its release decides what a Close before the end means; nil if that cuts nothing short
 
 	reading chan struct{} // guards unread; a channel, so that waiting for it honours the context
 	unread  []T
@@ -36,7 +36,7 @@ func newStream[T any](fetch func(context.Context) ([]T, error), release func()) 
 
 // Next waits for an item until ctx is done, which loses nothing. It returns io.EOF at the end of the stream and after
 // Close. Closing the node ends a subscription or a watch with io.EOF, and an unfinished call with ErrShutdown. If another
-// goroutine has closed an unfinished call, the error is ErrCancelled.
+// goroutine has closed an unfinished call, the error is ErrCancelled, except with the defaults of 0.3.
 func (s *Stream[T]) Next(ctx context.Context) (T, error) {
 	var item T
 	if s.lock(ctx) {
@@ -55,6 +55,7 @@ func (s *Stream[T]) Next(ctx context.Context) (T, error) {
 	if s.isClosed() {
 		s.unread = nil
 		if s.cutBy != 0 && s.cutBy != goroutineID() {
+			warnOfConflict(s.cutFor.defaults, "a read fails because another goroutine closed the stream")
 			return item, s.failure(localError(ErrCancelled, "another goroutine closed the stream before its end was read"))
 		}
 		return item, s.end
@@ -103,7 +104,7 @@ func (s *Stream[T]) All(ctx context.Context) func(yield func(T, error) bool) {
 // Close ends the stream and any Next that waits, and cancels an unfinished call. It may be called again.
 func (s *Stream[T]) Close() {
 	var cutBy uint64
-	if s.isCall && !s.isEndless && !s.isClosed() {
+	if s.cutFor != nil && !s.isClosed() && defaultsOf(s.cutFor.defaults).closedStream == "cancelled" {
 		cutBy = goroutineID()
 	}
 	s.closeWith(io.EOF, cutBy)

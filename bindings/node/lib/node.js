@@ -5,7 +5,7 @@ const native = require('./native.js');
 const { exiting } = require('./base/exit.js');
 const { bytes, text, nanoseconds, checkOptions, count, run, runOn } = require('./call.js');
 const { beforeClose } = require('./base/before_close.js');
-const { RELEASE, checkRelease, environmentRelease } = require('./base/defaults.js');
+const { RELEASE, checkRelease, defaultsOf, environmentRelease } = require('./base/defaults.js');
 const channels = require('./messaging/channel.js');
 const typedStreams = require('./messaging/typed_stream.js');
 const { openBus } = require('./messaging/bus.js');
@@ -31,6 +31,7 @@ const { QueueItem, itemDetails } = require('./coordination/queue.js');
 const { Stored, Stores } = require('./storage/store.js');
 const { openPartitions } = require('./storage/partitions.js');
 const { Wasm } = require('./plugins/wasm.js');
+const { noteRelease } = require('./payload/protobuf.js');
 const { isolated } = require('./base/context.js');
 const { forgetNode, retain, stopRetaining } = require('./base/retained.js');
 
@@ -82,6 +83,7 @@ class Node extends Stored {
     // A member serves others, like a listening server; others have only their own calls to wait for.
     if (mode === FOUND || mode === JOIN) this.ref();
     if (mode !== EMBEDDED && servesOthers(request)) retain(owner);
+    noteRelease(release);
   }
 
   store(name) {
@@ -366,7 +368,8 @@ class Node extends Stored {
   async process(message, handle) {
     if (typeof handle !== 'function') throw new TypeError('handle must be a function');
     const details = message instanceof QueueItem ? itemDetails(message) : channels.messageDetails(message);
-    return isolated(() => handling(this.#owner, details, message, () => handle()));
+    const work = () => handling(this.#owner, details, message, () => handle());
+    return defaultsOf(this.#owner.release).subscriberContext === 'own' ? isolated(work) : work();
   }
 
   // Idempotent: every call gets the promise of the first.

@@ -1,7 +1,7 @@
 // How each kind of an App's handlers starts and drains.
 'use strict';
 
-const { Rules, releaseOf } = require('../base/defaults.js');
+const { Rules, defaultsOf, releaseOf } = require('../base/defaults.js');
 const { FailureLog } = require('../base/failure.js');
 const { detached, inheriting } = require('../base/origin.js');
 const { warnOnce } = require('../base/warnings.js');
@@ -98,7 +98,8 @@ const subscriber = (pattern, handler, { failedMessages, ...options }, release) =
   }
 
   async function listen() {
-    const isolate = isolator();
+    /** @type {<T>(work: () => T) => T} */
+    const isolate = defaultsOf(stated).subscriberContext === 'own' ? isolator() : (work) => work();
     for await (const message of subscription) {
       let decoding = false;
       try {

@@ -1,6 +1,7 @@
 // Keeps what serves others, and its node, from the garbage collector. Whatever has a pending operation needs no entry.
 'use strict';
 
+const { defaultsOf } = require('./defaults.js');
 const { shared } = require('./shared.js');
 
 /** @import { Owner } from './operation.js' */
@@ -9,11 +10,12 @@ const { shared } = require('./shared.js');
 const retained = shared('retained', () => new Map());
 
 /**
- * Without `what`, the node stays until it is closed.
+ * Without `what`, the node stays until it is closed, if its release says so.
  * @type {(owner: Owner, what?: unknown) => void}
  */
 function retain(owner, what) {
-  const { handle, closed } = owner.node ?? owner;
+  const { handle, closed, release } = owner.node ?? owner;
+  if (what === undefined && defaultsOf(release).droppedNodes === 'close') return;
   if (!closed) retained.set(handle, (retained.get(handle) ?? new Set()).add(what));
 }
 

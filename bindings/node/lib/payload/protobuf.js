@@ -3,7 +3,16 @@
 // The messages of protobuf-es, protobufjs and ts-proto are records of their fields, and travel like any other.
 'use strict';
 
+const { Rules, environmentRelease } = require('../base/defaults.js');
 const { Mismatch } = require('./payload_errors.js');
+
+/** @type {Rules | undefined} of the first node that checks messages, or else of the last one; encoding needs no node */
+let ofNodes;
+
+/** @param {string | undefined} release of a node that has opened */
+function noteRelease(release) {
+  if (ofNodes?.get('protobufJson') !== 'checked') ofNodes = new Rules('a payload', {}, release);
+}
 
 /** @type {(value: any, ...names: string[]) => boolean} */
 const hasFunctions = (value, ...names) => names.every((name) => typeof value?.[name] === 'function');
@@ -14,6 +23,9 @@ const hasFunctions = (value, ...names) => names.every((name) => typeof value?.[n
  */
 function refuseOpaqueMessage(value) {
   if (!hasFunctions(value, 'serializeBinary', 'toObject')) return;
+  const rules = ofNodes ?? new Rules('a payload', {}, environmentRelease());
+  if (rules.get('protobufJson') === 'plain') return;
+  rules.conflict('protobufJson', 'a message of google-protobuf is refused', '0.3');
   throw new Mismatch('a message of google-protobuf has no JSON form; send its serializeBinary() or toObject()');
 }
 
@@ -28,4 +40,4 @@ function refuseMessageType(schema) {
   throw new TypeError("a protobuf type is not a schema; send the message's binary form and declare 'bytes', or use aspen/connect");
 }
 
-module.exports = { refuseMessageType, refuseOpaqueMessage };
+module.exports = { noteRelease, refuseMessageType, refuseOpaqueMessage };

@@ -76,7 +76,12 @@ function callStream(owner, target, request, options) {
   const stream = new ReplyStream(owner, common.signal, metadata);
   /** @param {typeof rest} final */
   async function* parts(final) {
-    await stream.open(api.rpcCallStream, common, name, copy, encoding, durationNs, ...final);
+    try {
+      await stream.open(api.rpcCallStream, common, name, copy, encoding, durationNs, ...final);
+    } catch (error) {
+      if (stream.endsQuietly(error)) return;
+      throw error;
+    }
     const unwatch = releaseAtAbort(stream, common.signal);
     try {
       yield* stream.parts(read);

@@ -1,7 +1,7 @@
 // The caller's end of a streaming call: it reads the reply, and decides how a closed stream ends.
 //
 // A reader that closes its own stream has left on purpose, so its next read is a quiet end. Any other reader would take
-// that for a complete reply, and gets CANCELLED.
+// that for a complete reply, and gets CANCELLED, unless the node's release gives it the quiet end too.
 'use strict';
 
 const api = require('../generated/api_gen.js');
@@ -9,6 +9,7 @@ const native = /** @type {Record<string, Function>} */ (require('../native.js'))
 const { checkSignal } = require('../call.js');
 const { AspenError } = require('../error.js');
 const { runningFunctions, taskFunctions } = require('../base/call_stack.js');
+const { Rules, defaultsOf } = require('../base/defaults.js');
 const { invoke } = require('../base/operation.js');
 const { ignore } = require('../monitoring/interceptors.js');
 const { startCall } = require('./rpc_options.js');
@@ -92,6 +93,7 @@ class ReplyStream {
         }
       }
     } catch (error) {
+      if (this.endsQuietly(error)) return;
       // A provider has accepted the call, so only that provider can say that it had no effect.
       if (error instanceof AspenError && !['BAD_REQUEST', 'UNAVAILABLE'].includes(error.code)) error.applied = 'maybe';
       throw this.noted(error);
@@ -110,7 +112,10 @@ class ReplyStream {
     parts.next = () => {
       if (this.#closers === undefined) return (this.#lastRead = resume());
       const own = runningFunctions().some((reader) => this.#closers?.includes(reader));
-      return leave().then((end) => (own ? end : Promise.reject(cutShort())));
+      return leave().then((end) => {
+        const error = cutShort();
+        return own || this.endsQuietly(error) ? end : Promise.reject(error);
+      });
     };
     parts.return = (value) => {
       this.close();
@@ -118,6 +123,20 @@ class ReplyStream {
       return leave(value);
     };
     return parts;
+  }
+
+  /**
+   * Whether a reader that has not closed the stream itself takes `error` for the end.
+   * @param {unknown} error
+   */
+  endsQuietly(error) {
+    const byClose = error instanceof AspenError && error.code === 'CANCELLED' && !this.#signal?.aborted;
+    if (this.#closers === undefined || !byClose) return false;
+    const { release } = this.#owner;
+    if (this.#metadata === undefined) {  // no program of 0.3 has that option
+      new Rules('a call', {}, release).conflict('closedStream', 'its reader fails because another task closed the stream', '0.3');
+    }
+    return defaultsOf(release).closedStream === 'end';
   }
 
   close() {

@@ -4,7 +4,7 @@
 const api = require('../generated/api_gen.js');
 const { count, nanoseconds, text } = require('../call.js');
 const { AspenError } = require('../error.js');
-const { Rules, releaseOf } = require('../base/defaults.js');
+const { Rules, defaultsOf, releaseOf } = require('../base/defaults.js');
 const { FailureLog, stackOf } = require('../base/failure.js');
 const { describe, receive } = require('../base/inbound.js');
 const { handling } = require('../monitoring/interceptors.js');
@@ -42,6 +42,7 @@ class Service {
   #parents;
   #inheritLifetime;
   #sendStacks;
+  #freesPlaces;
   #failures = new FailureLog();
 
   /**
@@ -55,6 +56,7 @@ class Service {
     this.#parents = inheritDeadline || inheritLifetime ? new Map() : undefined;
     this.#inheritLifetime = inheritLifetime;
     this.#sendStacks = sendStacks;
+    this.#freesPlaces = inheritLifetime || defaultsOf(owner.release).abandonedStreams === 'release';
     this.name = name;
     this.#handle = handle;
     this.#handlers = handlers;
@@ -98,7 +100,7 @@ class Service {
    * @param {bigint} call
    */
   #abandon(call) {
-    api.serviceFail(this.#handle, call, 'the call was cancelled');
+    if (this.#freesPlaces) api.serviceFail(this.#handle, call, 'the call was cancelled');
   }
 
   /** @type {(request: api.RpcRequest, answer: () => void) => void} */

@@ -206,7 +206,8 @@ class App:
         to_nanoseconds(grace, "grace")
         loop = asyncio.get_running_loop() if isinstance(node, AsyncNode) else None
         self._leave_parent()
-        claim = _notebook.Claim("app", self._identity, frozenset(self._titles()))
+        release = self._release or (node._release if node else "")
+        claim = _notebook.Claim(release, "app", self._identity, frozenset(self._titles()))
         for old in claim.replaced:
             old._request_stop()
             if old._loop is not asyncio._get_running_loop() or loop is None:
@@ -257,7 +258,7 @@ class App:
 
     def _place(self, function: object, title: str, count: int) -> int:
         """Checks one more of `count` functions with one title. It comes last, unless a notebook declares it again."""
-        name = _name_of(function)
+        name = _name_of(function, self._release)
         if not self._check(function, title, False, name=name):
             self._places[title, name] = count
         return self._places.setdefault((title, name), count)
@@ -268,11 +269,11 @@ class App:
 
     def _is_redeclared(self, title: str, name: object = None) -> bool:
         """Whether a notebook declares it again. Only a notebook may declare something while the app runs."""
-        if _notebook.current_run() is None:
+        if _notebook.current_run(self._release) is None:
             self._refuse_running()
         elif (running := self._current()) and not running._ended.done():
             log.warning("the app is running, so %s takes effect at the next app.start()", title)
-        return _notebook.is_repeated((self._identity, title, name))
+        return _notebook.is_repeated(self._release, (self._identity, title, name))
 
     def _check(self, function: object, title: str, taken: bool, streams: bool = False, name: object = None) -> bool:
         """Returns whether the function replaces an earlier one."""
@@ -330,9 +331,9 @@ class App:
         return self._runner_store or ""
 
 
-def _name_of(function: object) -> object:
+def _name_of(function: object, release: str) -> object:
     """What a function keeps when a notebook defines it again. Lambdas and closures are told apart by their cell."""
-    name, run = getattr(function, "__qualname__", ""), _notebook.current_run()
+    name, run = getattr(function, "__qualname__", ""), _notebook.current_run(release)
     return name if name.isidentifier() or run is None else (name, run.cell)
 
 

@@ -145,7 +145,7 @@ async def subscriber(pattern: str, handler: Handler, options: Options, node: Vie
         elif reliable and not (chosen or release):
             warn_once(title, f'{title} drops a message when its handler raises; give it failed_messages="retry"')
 
-    listener = _Listener(title, node.aio, subscription, handler, argument, on_failure)
+    listener = _Listener(title, node.aio, subscription, handler, argument, on_failure, release)
     return Started(listener.task, partial(listener.drain, grace))
 
 
@@ -160,7 +160,9 @@ class _Listener:
         handler: Handler,
         argument: Callable[[Any], object] | None,
         on_failure: Callable[[bool], Awaitable[None]],
+        release: str,
     ) -> None:
+        self._isolates = defaults_of(release).subscriber_context == "own"
         self._title = title
         self._on_failure = on_failure
         self._node = node
@@ -191,7 +193,8 @@ class _Listener:
                         decoded = False
                         argument = message if self._argument is None else self._argument(message)
                         decoded = True
-                        require_run(await in_own_context(self._call(argument)), "the subscriber")
+                        call = self._call(argument)
+                        require_run(await (in_own_context(call) if self._isolates else call), "the subscriber")
                 except (KeyboardInterrupt, GeneratorExit):
                     raise
                 except BaseException as error:

@@ -13,6 +13,7 @@ from . import _calls, _exit
 from .. import _native
 from .._native import forks
 from ..errors import InvalidArgument, Shutdown
+from ._defaults import defaults_of
 
 if TYPE_CHECKING:
     from .._tracing._interceptors import Interceptor
@@ -36,6 +37,7 @@ class NodeBase:
         self._handle: _native.Node | None = native
         self._was_closed = False
         self._embedded = False
+        self._closes_early = False  # at exit
         self._hosts_daemons = False
         self._served: set[object] = set()
         self._forks = forks[0]
@@ -98,7 +100,7 @@ class NodeBase:
         """Keeps `what` from the garbage collector, and the node too if others can reach it."""
         root = self._root
         root._served.add(what)
-        if not root._embedded and not root.closed:
+        if not root._embedded and not root.closed and defaults_of(root._release).dropped_nodes == "keep":
             _serving[id(root._served)] = root
 
     def _stop_serving(self, what: object) -> None:
@@ -159,6 +161,14 @@ def _end() -> None:
             node._close_now()
 
 
+def _close_early() -> None:
+    for node in list(_open):
+        if node._closes_early and not node.closed:
+            _warn(node)
+            node._close_now()
+
+
+_exit.stoppers.insert(0, _close_early)  # so it runs after the others
 _exit.closers.append(_end)
 
 ExcType = type[BaseException] | None

@@ -14,6 +14,7 @@ from collections.abc import Hashable
 from typing import Any, NamedTuple, TypeVar
 
 from ._calls import Call
+from ._defaults import defaults_of, stated_release, warn_of_conflict
 from ._lifetime import NodeBase
 
 T = TypeVar("T")
@@ -39,9 +40,9 @@ _started: dict[Hashable, list[_Started]] = {}
 _last_runs: dict[Hashable, object] = {}
 
 
-def current_run() -> CellRun | None:
-    """The run of the cell that has called this, if any."""
-    if _SHELL in sys.modules:
+def current_run(release: str) -> CellRun | None:
+    """The run of the cell that has called this. None if there is none, or if the release treats it as other code."""
+    if _SHELL in sys.modules and defaults_of(stated_release(release)).rerun_cells == "replace":
         for frame, _ in traceback.walk_stack(sys._getframe()):
             if frame.f_code.co_name == "run_cell_async" and frame.f_globals.get("__name__") == _SHELL:
                 names = frame.f_locals
@@ -58,9 +59,9 @@ def assigned_names() -> frozenset[str]:
     return frozenset()
 
 
-def is_repeated(key: Hashable) -> bool:
+def is_repeated(release: str, key: Hashable) -> bool:
     """Whether an earlier run of a cell has asked about `key`, and this run has not."""
-    if (run := current_run()) is None:
+    if (run := current_run(release)) is None:
         return False
     last, _last_runs[key] = _last_runs.get(key, run.execution), run.execution
     return last is not run.execution
@@ -80,9 +81,9 @@ class Claim:
     an id is recognised by its `code`: a function or a class that was defined again, or a set of handlers' titles.
     """
 
-    def __init__(self, key: Hashable, owner: Hashable = None, code: object = None) -> None:
+    def __init__(self, release: str, key: Hashable, owner: Hashable = None, code: object = None) -> None:
         self._key, self._owner, self._code = key, owner, code
-        self._run = run = current_run()
+        self._run = run = current_run(release)
         self.replaced: list[Any] = []
         if run is None:
             return
@@ -112,7 +113,9 @@ def replacing(call: Call[T], node: NodeBase, key: Hashable, code: object = None,
     """Closes what the result of `call` replaces. With `only_one`, a node refuses a second thing under `key`."""
     root = node._root
     embedded = root.id if root._embedded else None  # it shares its names with no other node
-    claim = Claim((embedded, node._store_name, key), root.id if only_one else None, code)
+    claim = Claim(root._release, (embedded, node._store_name, key), root.id if only_one else None, code)
     for old in claim.replaced:
+        if code is not None and not (only_one or root._release or old._is_closed or old.node.closed):
+            warn_of_conflict("rerun_cells", "a cell that runs again closes its earlier workers", "0.3")
         old.close()
     return call.then(claim.keep)

@@ -7,9 +7,12 @@ from __future__ import annotations
 
 import sys
 import traceback
-from contextvars import Context, copy_context
+from contextvars import Context, ContextVar, copy_context
 from functools import partial
 from typing import Any
+
+from . import _lifetime
+from ._defaults import defaults_of, warn_of_conflict
 
 # The modules that have the main function of a pool's worker.
 _POOLS = (
@@ -21,6 +24,13 @@ _POOLS = (
     "pebble.pool.process",
 )
 _TRACE_VARIABLE = "current_context"  # OpenTelemetry's, in which aspen.otel puts the caller's span and baggage
+_unannounced = ContextVar("aspen.cleared", default=False)  # the context was cleared, and the program names no release
+
+
+def warn_if_cleared() -> None:
+    """Call it when the program asks for a handler's context and there is none."""
+    if _unannounced.get():
+        warn_of_conflict("pool_context", "the worker of a process pool has no current call or job", "0.3")
 
 
 def _starting_process() -> Any:
@@ -35,7 +45,8 @@ def clear_worker_context() -> None:
     """Call it in a child, right after the fork. A variable cannot be unset, so a worker gets a new context."""
     inherited = copy_context()
     dropped = {variable.name for variable in inherited if variable.name.startswith("aspen.")}
-    if not dropped:
+    releases = {node._release for node in _lifetime._open}
+    if not dropped or {defaults_of(release).pool_context for release in releases} == {"inherit"}:
         return
     process = _starting_process()
     target = getattr(process, "_target", None)
@@ -44,6 +55,7 @@ def clear_worker_context() -> None:
     if "aspen.otel" in sys.modules:
         dropped.add(_TRACE_VARIABLE)
     context = Context()
+    context.run(_unannounced.set, "" in releases)
     for variable, value in inherited.items():
         if variable.name not in dropped:
             context.run(variable.set, value)

@@ -141,7 +141,7 @@ class Daemons(Namespace, Supervising):
         **options: Unpack[SpawnOptions],
     ) -> DaemonHandle:
         """As `aspen.Daemons.spawn`."""
-        again = is_repeated(("spawn", self._node._store_name, kind, name))
+        again = is_repeated(self._node._root._release, ("spawn", self._node._store_name, kind, name))
         try:
             return DaemonHandle(self._node, *await run(_daemons.spawn(self._node, kind, name, on, options, timeout)))
         except AlreadyExists:

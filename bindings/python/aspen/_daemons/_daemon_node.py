@@ -164,7 +164,7 @@ class Daemons(Namespace, Supervising):
 
         Errors: NotFound (no such host), AlreadyExists (the name), RemoteError (the constructor raised).
         """
-        again = is_repeated(("spawn", self._node._store_name, kind, name))
+        again = is_repeated(self._node._root._release, ("spawn", self._node._store_name, kind, name))
         try:
             return DaemonHandle(self._node, *run(_daemons.spawn(self._node, kind, name, on, options, timeout)))
         except AlreadyExists:

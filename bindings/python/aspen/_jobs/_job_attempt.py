@@ -8,6 +8,7 @@ from datetime import datetime
 from .. import _native
 from .._base._callables import Bridge, Loop
 from .._base._durations import Duration, to_seconds
+from .._base._process_pools import warn_if_cleared
 from .._base._values import from_unix_ms
 from ._job_calls import current
 
@@ -100,5 +101,6 @@ def current_job() -> JobAttempt:
     """The attempt that the running handler serves. Raises RuntimeError outside a job's handler."""
     attempt = current.get(None)
     if attempt is None:
+        warn_if_cleared()
         raise RuntimeError("aspen.current_job() works only inside a job's handler")
     return attempt

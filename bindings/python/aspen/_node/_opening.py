@@ -7,6 +7,7 @@ from typing import TypeVar
 
 from .. import _native
 from .._base._calls import Call
+from .._base._defaults import defaults_of
 from .._base._lifetime import NodeBase
 from .._base._network import NetworkOptions
 from .._base._notebook import Claim, assigned_names, current_run
@@ -32,13 +33,14 @@ def as_node(
     def make(native: _native.Node) -> N:
         node = cls(native, release)
         node._embedded = embedded
+        node._closes_early = path is not None and defaults_of(release).exit_order == "import"
         if serves:
             node._keep_serving("peers")
         return node
 
-    if path is None or current_run() is None:
+    if path is None or current_run(release) is None:
         return call.then(make)
-    claim = Claim(("node", os.path.realpath(path)), owner=assigned_names() or None)
+    claim = Claim(release, ("node", os.path.realpath(path)), owner=assigned_names() or None)
     for old in claim.replaced:
         old._close_now()
     return call.then(make).then(claim.keep)

@@ -16,6 +16,7 @@ from .._base._calls import Call, _nothing
 from .._base._durations import Duration, to_seconds
 from .._base._keys import to_bytes
 from .._base._lazy import asyncio
+from .._base._process_pools import warn_if_cleared
 from .._base._run import run
 from .._base._types import Bytes
 from ..errors import InvalidArgument
@@ -145,6 +146,7 @@ def current_call() -> CallContext:
     """The call that the running RPC handler is serving. Raises RuntimeError outside a handler."""
     call = current.get(None)
     if call is None:
+        warn_if_cleared()
         raise RuntimeError("aspen.current_call() works only inside an RPC handler")
     return call
 

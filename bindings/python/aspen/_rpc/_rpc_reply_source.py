@@ -11,6 +11,7 @@ from typing import Any, cast
 
 from .. import _native
 from .._base._calls import Call
+from .._base._defaults import defaults_of, warn_of_conflict
 from .._base._lazy import asyncio
 from .._base._origin import _asyncio_task
 from .._base._reader import Source, fetch_timeout_ns
@@ -62,9 +63,14 @@ class ReplySource(Source[Any]):
         super().close()
 
     def ends_iteration(self, error: Exception) -> bool:
-        if isinstance(error, EOFError):
+        if isinstance(error, EOFError) or not self.closed:
+            return isinstance(error, EOFError)
+        release = self.node._release
+        if self._closer is not None and self._closer in (self._running(), threading.current_thread()):
             return True
-        return self._closer is not None and self._closer in (self._running(), threading.current_thread())
+        if not release:
+            warn_of_conflict("closed_stream", "a loop fails because another thread or task closed the stream", "0.3")
+        return defaults_of(release).closed_stream == "end"
 
     def report_end(self, error: Exception | None) -> None:
         if self.metadata is not None:

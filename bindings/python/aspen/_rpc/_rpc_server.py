@@ -61,6 +61,7 @@ class Server(Dispatcher):
         }
         self._calls: dict[int, CallContext] = {}  # neither answered nor cancelled
         self._failures = FailureLog()
+        self._stops_abandoned = defaults_of(node._release).abandoned_streams == "release"
 
     def drain(self, grace: Duration | None, timeout: Duration | None) -> Call[None]:
         grace_ns = to_wait_ns(grace, "grace")
@@ -134,7 +135,7 @@ class Server(Dispatcher):
 
     def _answer(self, call: CallContext, invoke: Callable[[], object]) -> None:
         try:
-            if call._streams_reply and isinstance(call._origin, int):
+            if call._streams_reply and isinstance(call._origin, int) and self._stops_abandoned:
                 call._origin = reads = _native.Lifetime.for_reads(call._origin)
                 call._when_cancelled(reads.end)
             result = invoke()
