@@ -1,4 +1,6 @@
 // Suspends, pauses and parks the attempts of workflows, for both replay engines.
+#include "core/base/conflict.h"
+#include "core/base/defaults_gen.h"
 #include "core/base/log.h"
 #include "core/base/loss.h"
 #include "core/base/printable.h"
@@ -70,6 +72,9 @@ void Worker::fail_or_pause(uint64_t token, board::Finish failure, Aftermath afte
         if (job && job->failures + 1 < attempts) {
           finish(token, std::move(failure));
         } else {
+          if (!attempts_.at(token).rules.pauses_on_error)
+            warn_of_conflict(defaults_, defaults::kReplayErrors,
+                             "a strict workflow whose replay raises is paused");
           pause_run(token,
                     fmt::format("{}{}; deploy other code, or cancel the job to compensate its steps",
                                 board::kRaisedMark, board::cut_text(failure.text, kPauseErrorBytesMax)));

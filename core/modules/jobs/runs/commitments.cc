@@ -162,6 +162,7 @@ void Commitments::activate(Issued& one) {
         return queue(one);
       return parts_.waits.open(number, "", deadline);
     case CommandKind::call:
+      has_rerun_ = has_rerun_ || record.renews;
       if (record.renews)
         one.after =
             append(one, {.kind = EntryKind::begun}, board::OpenCall{actor_of(one), idempotency_key(one)});
@@ -198,9 +199,11 @@ void Commitments::await_signal(Issued& one, WallNs deadline) {
 bool Commitments::rejoin(Issued& one, const std::string& child) {
   const std::string mailbox = board::child_mailbox(child);
   const board::Mail* mail = parts_.waits.has_mail(mailbox) ? &parts_.waits.first_mail(mailbox) : nullptr;
-  const bool is_void = mail != nullptr && !mail->error.empty() && mail->time <= parts_.log.retried_at();
+  const bool is_void =
+      reruns_children_ && mail != nullptr && !mail->error.empty() && mail->time <= parts_.log.retried_at();
   if (!(one.record->renews || is_void) || one.cancelled || ASPEN_MUTANT("run-retry-keeps-failure"))
     return false;
+  has_rerun_ = true;
   if (is_void) parts_.log.append({{.kind = EntryKind::note}, parts_.waits.take(mailbox).first});
   board::RejoinChild effect{board::JobRef::parse(child).value_or(board::JobRef())};
   if (one.command.kind == CommandKind::child)

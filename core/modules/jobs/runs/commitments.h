@@ -64,7 +64,8 @@ struct RunParts {
 
 class Commitments {
  public:
-  Commitments(RunParts parts, std::string scope) : parts_(parts), scope_(std::move(scope)) {}
+  Commitments(RunParts parts, std::string scope, bool reruns_children)
+      : parts_(parts), scope_(std::move(scope)), reruns_children_(reruns_children) {}
 
   Issued& add(Command command);
   // Null for an unknown number.
@@ -72,7 +73,9 @@ class Commitments {
   const std::map<uint64_t, Issued>& all() const { return issued_; }
   // Whether a command other than a deadline is open.
   bool has_open() const { return !open_.empty(); }
-  // Whether a timer or a signal can end one.
+  // Whether a retry of the job has made a child or a call run again.
+  bool has_rerun() const { return has_rerun_; }
+  // Whether a timer or a signal can end an open command.
   bool awaits_time_or_signal() const;
   // `now` estimates the board's time.
   std::vector<board::Wait> describe_waits(WallNs now) const;
@@ -131,6 +134,8 @@ class Commitments {
 
   const RunParts parts_;
   const std::string scope_;
+  const bool reruns_children_;
+  bool has_rerun_ = false;
   std::map<uint64_t, Issued> issued_;
   std::set<uint64_t> open_;
   std::set<uint64_t> deadlines_;  // are open too

@@ -1,6 +1,8 @@
 #include "core/modules/jobs/runs/ordered_run.h"
 
 #include "core/base/buggify.h"
+#include "core/base/conflict.h"
+#include "core/base/defaults_gen.h"
 #include "core/base/log.h"
 #include "core/base/printable.h"
 #include "core/modules/jobs/job_scan.h"
@@ -146,6 +148,10 @@ class OrderedRun final : public Run {
     std::vector<Action> actions = turns_->next(now(), horizon_);
     Commitments& commitments = turns_->commitments();
     for (const std::string& warning : turns_->take_warnings()) worker_.warn(receipt_.token, warning);
+    if (commitments.has_rerun()) {
+      warn_of_conflict(worker_.defaults(), defaults::kRetriedChildren,
+                       "the retry of a workflow runs a failed child or actor call again");
+    }
     if (turns_->is_live()) publish();
     for (auto& [number, call] : commitments.take_calls())
       spawn("workflow call",
@@ -276,6 +282,8 @@ class OrderedRun final : public Run {
     polls_again_ = std::ranges::any_of(
         polls, [this](const Issued* poll) { return waits_.has_mail(poll->command.name); });
     if (!polls_again_) return true;
+    warn_of_conflict(worker_.defaults(), defaults::kLastPoll,
+                     "a workflow that has returned gets a signal that came after its last poll");
     for (const Issued* poll : polls)
       log_.require(turns_->commitments().append(*poll, {.kind = EntryKind::reopen}));
     return false;

@@ -10,7 +10,11 @@ struct RunRules {
   bool strict = false;
   bool checks_all = true;         // not only names
   bool checks_arguments = false;  // of steps
+  bool fixes_order = false;       // also of steps with distinct names
   bool pauses_on_error = false;
+  bool pauses_replays = true;                   // that raise, if it is strict
+  bool reruns_children = true;                  // and calls, after a retry of the job
+  bool repeats_polls = true;                    // if their signal comes before the run ends
   bool retries_for_long = false;                // the kind has `retry_for`
   std::optional<HookOptions> step_policy = {};  // of steps without their own
   bool states_policy = false;                   // the worker does

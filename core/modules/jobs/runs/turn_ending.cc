@@ -50,8 +50,12 @@ void Turns::reopen_for_retry(const Issued* cause, bool is_now) {
   const auto mark = [this](const Issued& one, EntryKind kind) {
     if (one.record->kind || one.record->inherited) log_.require(commitments_.append(one, {.kind = kind}));
   };
+  const auto may_rerun = [this](const Issued& one) {
+    return has_recorded_failure(one) &&
+           (one.command.kind == CommandKind::step || options_.rules.reruns_children);
+  };
   for (const auto& [number, one] : commitments_.all()) {
-    if (cause == nullptr || !has_recorded_failure(one) || one.record->reopened) continue;
+    if (cause == nullptr || !may_rerun(*cause) || !may_rerun(one) || one.record->reopened) continue;
     if (&one != cause && is_acted_on(one)) continue;
     if (is_now && one.exhausted) {
       mark(one, EntryKind::reopen);
@@ -74,8 +78,9 @@ Aftermath Turns::aftermath(bool permanent) const {
   if (options_.reviews || !scope_name_.empty() || !(ended_ || halted_)) return plain;
   const RunRules& rules = options_.rules;
   const bool is_behind = !ahead_.empty();  // the recorded run went on from here
+  const bool pauses_replay = rules.strict && rules.pauses_replays;
   if (cause_ == Cause::value || cause_ == Cause::payload) {
-    if (is_behind && (rules.strict || rules.pauses_on_error)) return Aftermath::pause;
+    if (is_behind && (pauses_replay || rules.pauses_on_error)) return Aftermath::pause;
     return cause_ == Cause::value && rules.pauses_on_error ? Aftermath::pause : plain;
   }
   if (permanent || ASPEN_MUTANT("run-error-compensates")) return plain;
@@ -83,11 +88,12 @@ Aftermath Turns::aftermath(bool permanent) const {
     return rules.pauses_on_error && is_behind && !has_strays() ? Aftermath::pause : plain;
   if (rules.pauses_on_error) return Aftermath::pause_soon;
   const auto is_owed = [this](const auto& command) { return scope_.records.at(command.second).owed; };
-  return rules.strict && std::ranges::any_of(ahead_, is_owed) ? Aftermath::pause_at_last : plain;
+  return pauses_replay && std::ranges::any_of(ahead_, is_owed) ? Aftermath::pause_at_last : plain;
 }
 
 std::vector<const Issued*> Turns::last_polls() const {
   std::vector<const Issued*> polls;
+  if (!options_.rules.repeats_polls) return polls;
   size_t last_turn = 0;  // that has another command
   for (const auto& [number, one] : commitments_.all()) {
     if (one.record == nullptr || !one.record->kind) continue;

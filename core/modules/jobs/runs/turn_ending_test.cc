@@ -6,7 +6,7 @@ namespace {
 class EndingTest : public TurnsTest {
  protected:
   void begin_as(const char* release, WorkerOptions options = {.strict = true}) {
-    begin({RunRules::of(options, Defaults::of(release).value())});
+    begin({RunRules::of(options, Defaults::of(release).value_or(Defaults()))});
   }
   // The step "charge" has been recorded with a compensation, and a wait follows it.
   void record_charge() {
@@ -32,11 +32,13 @@ class EndingTest : public TurnsTest {
 
 TEST_F(EndingTest, AnErrorPausesByWhereItOccursAndByTheRelease) {
   record_charge();
-  begin_as("0.3");
+  begin_as("");
   EXPECT_EQ(raise(), Aftermath::pause_at_last) << "a compensation is ahead";
   begin_as("0.3");
+  EXPECT_EQ(raise(), Aftermath::retry);
+  begin_as("");
   EXPECT_EQ(raise(0, true), Aftermath::give_up);
-  begin_as("0.3", {});
+  begin_as("", {});
   EXPECT_EQ(raise(), Aftermath::retry) << "it is not strict";
   for (const char* release : {"0.3", "0.4"}) {
     begin_as(release);
@@ -49,8 +51,10 @@ TEST_F(EndingTest, AnErrorPausesByWhereItOccursAndByTheRelease) {
 TEST_F(EndingTest, AValueThatNoLongerDecodesPauses) {
   record_charge();
   begin_as("0.3");
+  EXPECT_EQ(raise(kPayloadCause, true), Aftermath::give_up);
+  begin_as("");
   EXPECT_EQ(raise(kPayloadCause, true), Aftermath::pause);
-  begin_as("0.3");
+  begin_as("");
   issue({.name = "charge", .compensable = true});
   turn();
   EXPECT_EQ(raise(1, true), Aftermath::pause);

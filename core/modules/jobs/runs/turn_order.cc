@@ -61,7 +61,8 @@ Turns::Verdict Turns::check_turn(TimeNs now) {
     return ended_ || commitments_.has_open() || turn_ < stored_events_ ? Verdict() : Blocked();
   const bool differs = !ahead_.empty() && (ended_ || is_missing() || !fresh_.empty());
   if (options_.rules.strict && differs && !failed_ && !ASPEN_MUTANT("run-ignores-changed-code")) {
-    const bool may_catch_up = !ended_ && (came_early_ || has_strays()) && !ASPEN_MUTANT("run-demands-order");
+    const bool may_catch_up = !ended_ && !options_.rules.fixes_order && (came_early_ || has_strays()) &&
+                              !ASPEN_MUTANT("run-demands-order");
     if (may_catch_up && turn_ < stored_events_) return {};
     if (!may_catch_up || !awaits_stray(now)) diverge(describe_change());
     return Blocked();

@@ -31,7 +31,7 @@ Turns::Turns(RunParts parts, std::string scope, Options options)
       scope_(log_.scope(scope_name_)),
       options_(options),
       stored_events_(scope_.events.size()),
-      commitments_(parts, scope_name_) {
+      commitments_(parts, scope_name_, options.rules.reruns_children) {
   uint64_t last_command = 0;
   for (const auto& [key, record] : scope_.records) last_command = std::max(last_command, record.position);
   for (const auto& [key, record] : scope_.records) {
@@ -133,12 +133,16 @@ void Turns::check_order(const Issued& one, const std::string& name) {
   Disorder clash = uses_.add(name, one, own, own == Disorder::moved && scope_.records.contains("2 " + name));
   if (strays && log_.has_clashed(name)) clash = Disorder::raced;
   if (own == Disorder::raced || clash == Disorder::raced) log_.note_race(name, clash == Disorder::raced);
+  const bool is_fixed = options_.rules.fixes_order;
+  if (is_fixed) clash = std::max(clash, own);
   if (clash == Disorder::none || ASPEN_MUTANT("run-ignores-shared-name")) return;
 
-  std::string problem = stray_problem("the code comes to " + describe(one)) + ", or use each name once";
+  std::string problem = stray_problem("the code comes to " + describe(one));
+  if (!is_fixed) problem += ", or use each name once";
   if (clash == Disorder::moved) {
-    problem = strays
-                  ? stray_problem("another branch than in the recorded run comes to " + describe(one))
+    problem = strays ? stray_problem("another branch than in the recorded run comes to " + describe(one))
+              : is_fixed
+                  ? changed_code("the code comes to " + describe(one) + " earlier than the recorded run")
                   : changed_code(describe(one) + " shares its name, and the recorded run had another order");
   }
   if (!options_.rules.strict || !options_.rules.checks_all)
