@@ -3,7 +3,9 @@
 #include <fmt/ranges.h>
 
 #include "core/base/assert.h"
+#include "core/base/conflict.h"
 #include "core/base/crc32c.h"
+#include "core/base/defaults_gen.h"
 #include "core/base/hash.h"
 #include "core/base/loss.h"
 #include "core/base/mutant.h"
@@ -349,6 +351,10 @@ bool Activation::route(Call& call) {
           actor_label(actor_.name), services_.daemons.node.named->name, home);
     }
     return false;
+  }
+  if (kind_->options.stray_calls.empty()) {
+    warn_of_conflict(services_.daemons.node.defaults, defaults::kStrayCalls,
+                     "an actor's told call goes to its receiver's partition");
   }
   launch("actor routing", [this, home, routed = std::move(call)](rt::Cx& cx) mutable -> rt::Task<Result<>> {
     Reply reply;

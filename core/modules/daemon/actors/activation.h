@@ -55,6 +55,7 @@ struct ActorServices {
   bool has_claims = false;  // supports_claims() is known to hold
   std::function<ActorStores&()> stores = {};
   std::string stray_calls = {};  // by the node's defaults
+  bool keeps_stopped = true;     // likewise: refused and revoked effects become dead letters
 
   // Asks the store, unless it is known.
   rt::Task<Result<bool>> learn_claims(rt::Cx& cx, std::string name) {

@@ -1,5 +1,7 @@
 // What an Activation does with told calls, timers and outputs that fail: it has them tried again, or makes
 // dead letters.
+#include "core/base/conflict.h"
+#include "core/base/defaults_gen.h"
 #include "core/base/loss.h"
 #include "core/base/mutant.h"
 #include "core/base/printable.h"
@@ -52,12 +54,14 @@ void Activation::put_aside(ActorMessage effect, const Error& why) {
   const Error error(why.code, Applied::NO,
                     fmt::format("{} has stopped its {} {:?}: {}", actor_label(actor_.name),
                                 is_timer ? "timer" : "output to", effect.destination(), why.message));
-  if (!services_.has_claims || ASPEN_MUTANT("actor-drops-stopped-effects")) {
+  if (!services_.has_claims || !services_.keeps_stopped || ASPEN_MUTANT("actor-drops-stopped-effects")) {
     ++services_.totals.dropped;
-    report_loss("{}; it is dropped, because dead letters need cluster version 5",
-                printable_message(error.message));
+    report_loss("{}; it is dropped, because dead letters need {}", printable_message(error.message),
+                services_.keeps_stopped ? "cluster version 5" : "the defaults of release 0.4");
     return;
   }
+  warn_of_conflict(services_.daemons.node.defaults, defaults::kStoppedEffects,
+                   "an actor's refused or revoked timer or output becomes a dead letter");
   Call& call = finished_.emplace_back();
   if (!is_timer) call.stops = *stopped_.insert(effect.queue()).first;
   StoppedEffect stopped{{effect.effect, effect.target, is_timer ? "" : effect.id, std::move(effect.method),

@@ -135,7 +135,10 @@ rt::Task<Result<std::optional<Error>>> Activation::deliver_one(rt::Cx& cx, const
     const auto send = [&](rt::Cx& task) -> rt::Task<Result<>> {
       if (!tells) co_return co_await send_output(task, output, life);
       Result<> told = co_await tell(task, output, life);
-      if (told || told.error().code != code::REMOTE_ERROR || !services_.has_claims) co_return told;
+      if (told || !services_.has_claims) co_return told;
+      // A refused call becomes a letter in any case: the sender's if it keeps those, or else the receiver's.
+      if (services_.keeps_stopped ? told.error().code != code::REMOTE_ERROR : !is_final(told.error()))
+        co_return told;
       co_return co_await leave_letter(task, output, life, told.error());
     };
     sent = co_await within(cx, kActorDeliveryTime, send);

@@ -34,7 +34,7 @@ Result<ActorPartition> ActorPartition::make(const ActorKindOptions& options, con
   made.set_ = store->name.substr(0, store->name.rfind('-') + 1);
   made.rule_ = options.stray_calls.empty() ? usual : std::string_view(options.stray_calls);
   made.count_ = options.partitions;
-  made.warns_ = options.stray_calls.empty();
+  made.warns_ = options.stray_calls.empty() && made.rule_ != "stay";
   return made;
 }
 

@@ -16,6 +16,8 @@ class ActorModule final : public Actors, public module::Inspected {
   ActorModule(Services& daemons, module::Host& node) : daemons_(daemons), node_(node) {
     services_.stores = [&node]() -> ActorStores& { return node.modules().get<ActorStores>(); };
     services_.stray_calls = node.options().defaults.value(defaults::kStrayCalls);
+    services_.keeps_stopped =
+        node.options().defaults.value(defaults::kStoppedEffects) == std::string_view("keep");
     daemons_.serve_actor = std::bind_front(&ActorHost::handle, &host_);
     daemons_.hand_over_actors = [this](rt::Cx& cx) { return host_.hand_over(cx); };
     daemons_.mesh.listen([this](const mesh::Change& change) {
@@ -264,12 +266,12 @@ class ActorModule final : public Actors, public module::Inspected {
             parse_actor(alarm->name, got.record.value_or(kv::Record{})).value_or(StoredActor{});
         for (const ActorMessage& timer : stored.row.timers) {
           if (Authority{timer.authors}.depends_on(ticket_id) && found.size() < count_max)
-            found.push_back({"actor timer", fmt::format("{} of {}", timer.target, alarm->name), "stopped"});
+            found.push_back({"actor timer", fmt::format("{} of {}", timer.target, alarm->name), fate()});
         }
         for (const ActorMessage& output : stored.row.outputs) {
           if (Authority{output.authors}.depends_on(ticket_id) && found.size() < count_max)
             found.push_back(
-                {"actor output", fmt::format("{} to {}", alarm->name, output.destination()), "stopped"});
+                {"actor output", fmt::format("{} to {}", alarm->name, output.destination()), fate()});
         }
       }
     }
@@ -342,6 +344,9 @@ class ActorModule final : public Actors, public module::Inspected {
       reply = std::unexpected(first.error());
     co_return reply;
   }
+
+  // Of a revoked ticket's timers and outputs.
+  const char* fate() const { return services_.keeps_stopped ? "stopped" : "dropped"; }
 
   Services& daemons_;
   module::Host& node_;
