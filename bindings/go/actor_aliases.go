@@ -69,10 +69,14 @@ func findAliases(spans []span) (found []alias) {
 
 // checkAliases reports the first alias of each field, unless a load makes it again.
 func (s *actorState) checkAliases(w *stateWriter) *FieldError {
+	if w.losses.isPartial {
+		return nil
+	}
 	aliases := findAliases(w.spans)
 	if len(aliases) == 0 {
 		return nil
 	}
+	w.losses.hint = "" // release 0.3 stored an alias too
 	restored, reported := s.class.restoredAliases(w.out), map[declaredField]bool{}
 	for _, found := range aliases {
 		field := found.second.field

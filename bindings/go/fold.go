@@ -106,6 +106,7 @@ func NewFold[S any](ctx context.Context, log *EventLog, step func(S, EventRecord
 	var losses *lossCheck
 	if o.Encode == nil && o.Checkpoint != "" {
 		check := newLossCheck("checkpoint "+o.Checkpoint+" of log "+log.name, o.LossyValues, log.node.defaults)
+		check.refuses, check.hint = check.refuses && !check.isPartial, "" // release 0.3 did not check them
 		losses = &check
 	}
 	if o.Encode == nil {

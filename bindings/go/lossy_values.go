@@ -15,7 +15,10 @@ const lossWarningsMax = 10_000 // of one process
 type lossCheck struct {
 	owner   string // such as "actor kind cart"
 	refuses bool
-	found   map[declaredField]string
+	found   map[declaredField]string // the warnings
+
+	isPartial bool   // it does not apply to aliases and checkpoints
+	hint      string // for a program that has chosen neither the option nor a release
 }
 
 // A declaredField has no map keys or indexes, so a program has few of them. The zero value is the whole value.
@@ -40,7 +43,13 @@ func checkLossyValues(option string) error {
 
 // newLossCheck returns a check that has found nothing. Use a copy for each value.
 func newLossCheck(owner, option, release string) lossCheck {
-	return lossCheck{owner: owner, refuses: statedOr(option, defaultsOf(release).lossyValues) == "refuse"}
+	defaults := defaultsOf(release)
+	check := lossCheck{owner: owner, refuses: statedOr(option, defaults.lossyValues) == "refuse"}
+	check.isPartial = option == "" && defaults.lossChecks != "all"
+	if option == "" && release == "" {
+		check.hint = ". Set ASPEN_DEFAULTS=0.3 for the result of that release, or name the program's release"
+	}
+	return check
 }
 
 // note returns the loss, which may be nil, if it is refused. Otherwise it keeps the loss for warn.
@@ -51,15 +60,15 @@ func (c *lossCheck) note(field declaredField, loss *FieldError) *FieldError {
 	if c.found == nil {
 		c.found = map[declaredField]string{}
 	}
-	c.found[field] = loss.Fault
+	c.found[field] = loss.Fault + `. LossyValues "refuse" makes this an error` + c.hint
 	return nil
 }
 
 // warn logs the losses that this process has not logged yet.
 func (c *lossCheck) warn() {
-	for field, fault := range c.found {
+	for field, text := range c.found {
 		if isFirstWarning(lossWarning{c.owner, field}) {
-			log.Printf(`aspen: %s: %s: %s. LossyValues "refuse" makes this an error`, c.owner, field, strings.Map(printable, fault))
+			log.Printf("aspen: %s: %s: %s", c.owner, field, strings.Map(printable, text))
 		}
 	}
 }

@@ -59,7 +59,7 @@ TEST_F(Defaults, ANodeNamesAKnownRelease) {
 }
 
 TEST_F(Defaults, ALossyStateWarnsOnceOrIsRefused) {
-  const aspen::Node older = open("0.3"), newer = open("0.4");
+  const aspen::Node older = open(""), newer = open("0.4");
   testing::internal::CaptureStderr();
   EXPECT_EQ(replies(older, "unstated"), "a ax ax refused ab ");
   EXPECT_EQ(replies(newer, "stated", "warn"), "a ax ax refused ab ");

@@ -46,7 +46,7 @@ const RIGHT = {
 
 test('aliases in a state', async (t) => {
   t.mock.method(console, 'error', () => {});
-  const node = await embedded(t, { defaults: '0.3' });
+  const node = await embedded(t);
   let kinds = 0;
   async function thrice(Class, options) {
     const kind = `aliases${kinds++}`;

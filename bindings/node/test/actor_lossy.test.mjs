@@ -42,7 +42,7 @@ const LOSSY = {
 
 test('lossy states', async (t) => {
   t.mock.method(console, 'error', () => {});
-  const node = await embedded(t, { defaults: '0.3' });
+  const node = await embedded(t);
   let kinds = 0;
   async function thrice(Class, options) {
     const kind = `kind${kinds++}`;

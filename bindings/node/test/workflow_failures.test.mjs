@@ -38,10 +38,10 @@ const RACES = {
   select: async (racers, flow) => (await flow.select({ ...racers })).value,
 };
 
-for (const [defaults, races] of [['0.3', ['race', 'select']], ['0.4', Object.keys(RACES)]]) {
+for (const [defaults, races] of [[undefined, ['race', 'select']], ['0.4', Object.keys(RACES)]]) {
   for (const race of races) {
     for (const wrapper of defaults === '0.4' ? Object.keys(WRAPPERS) : ['then', 'chain']) {
-      test(`a wait behind ${wrapper} that loses ${race} takes no signal, with the defaults of ${defaults}`, async (t) => {
+      test(`a wait behind ${wrapper} that loses ${race} takes no signal, with the defaults of ${defaults ?? 'no release'}`, async (t) => {
         const { job } = await start(t, cart(WRAPPERS[wrapper], RACES[race]), { defaults });
         for (const signal of [['add', 'tea'], ['add', 'jam'], ['remove', 'tea'], ['checkout', true]]) await job.signal(...signal);
         assert.equal(await job.result(), 'jam');

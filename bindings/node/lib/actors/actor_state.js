@@ -228,12 +228,13 @@ class JsonState {
    * @type {(fields: Fields, state: Buffer) => void}
    */
   #checkAliases(fields, state) {
+    if (!this.#rules.checksAllLosses) return;
     const aliases = findAliases(fields).filter(({ field }) => !this.#splitFields.has(field));
     if (aliases.length === 0) return;
     for (const alias of splitIn(aliases, this.load(state, this.#version).actor)) {
       if (this.#splitFields.has(alias.field)) continue;
       // Other names may be the keys of a map.
-      this.#rules.lose(aliasError(alias), this.#inspect().names.find(alias.field) ?? 'an alias');
+      this.#rules.lose(aliasError(alias), this.#inspect().names.find(alias.field) ?? 'an alias', true);
       this.#splitFields.add(alias.field);
     }
   }

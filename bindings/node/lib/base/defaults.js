@@ -73,13 +73,19 @@ class Rules {
     return this.get('lossyValues') === 'refuse';
   }
 
+  get checksAllLosses() {
+    return this.#explicit.lossyValues !== undefined || this.get('lossChecks') === 'all';
+  }
+
   /**
-   * Throws `error`, which says what a value loses, or logs it once for each `key`.
-   * @type {(error: Error, key?: string) => void}
+   * Throws `error`, which says what a value loses, or logs it once for each `key`. Release 0.3 stored an alias too.
+   * @type {(error: Error, key?: string, isAlias?: boolean) => void}
    */
-  lose(error, key = error.message) {
+  lose(error, key = error.message, isAlias = false) {
     if (this.refusesLoss) throw error;
-    warnOnce('ASPEN_LOSSY_VALUE', this.#subject, key, `${error.message}. The defaults of release 0.4 refuse this`);
+    const hint = isAlias || this.#stated || this.#explicit.lossyValues ? ''
+      : ". Set ASPEN_DEFAULTS=0.3 for the result of that release, or name the program's release";
+    warnOnce('ASPEN_LOSSY_VALUE', this.#subject, key, `${error.message}. The defaults of release 0.4 refuse this${hint}`);
   }
 
   /**

@@ -15,9 +15,10 @@ const { hasBaseClass, isObjectPrototype } = require('../base/realm.js');
 
 /**
  * `is` names a reviver. `unset` has the places and names of the fields that are undefined, which the JSON leaves out.
- * `loss` with null `members` marks a scalar that toJSON() gave for an object. Only release 0.3 reads the rest of `loss`.
- * @typedef {{ is?: string, unset?: [number, string][], loss?: { type: string, members: string[] | null, printable: boolean } }} Note
+ * `loss` with null `members` marks a scalar that toJSON() gave for an object. Only legacy/step_proxy.js reads the rest.
+ * @typedef {{ is?: string, unset?: [number, string][], loss?: Loss }} Note
  */
+/** @typedef {{ type: string, members: string[] | null, printable?: boolean }} Loss */
 /** @typedef {[json: unknown, note?: Note | undefined, lost?: string | undefined]} Split `lost` says what does not come back */
 
 // The types that a payload accepts too, but changes. Most steps that give undefined have no value that is used.
@@ -130,9 +131,9 @@ function splitObject(value, key) {
 
 /**
  * The outermost level of a value as toJson takes it, and the note that restores it.
- * @type {(value: any, key: string) => Split}
+ * @type {(value: any, key: string, splitRest: typeof splitObject) => Split}
  */
-function split(value, key) {
+function split(value, key, splitRest) {
   if (value === undefined) return [null, { is: 'undefined' }];
   if (typeof value === 'bigint') return [value, { is: 'bigint' }];
   if (typeof value === 'number' && !Number.isFinite(value)) return [String(value), { is: 'number' }];
@@ -144,15 +145,16 @@ function split(value, key) {
   if (raw) return [raw, { is: bytesType(value) }];
   const collection = isMap(value) ? 'Map' : isSet(value) ? 'Set' : '';
   if (collection && value.constructor.name === collection) return splitBuiltIn(value, [...value], collection);
-  return splitObject(value, key);
+  return splitRest(value, key);
 }
 
 /**
  * `notes` has the table and its uses, or is empty. `losses` has the first field for each kind of loss. `retyped` names
  * a type in the value that differs from its JSON form.
- * @type {(value: unknown) => { json: unknown, notes: string, losses: Mismatch[], retyped: string | undefined }}
+ * @type {(value: unknown, splitRest?: typeof splitObject) =>
+ *   { json: unknown, notes: string, losses: Mismatch[], retyped: string | undefined }}
  */
-function flatten(value) {
+function flatten(value, splitRest = splitObject) {
   /** @type {Map<string, number>} */
   const table = new Map();
   /** @type {Map<string, Mismatch>} */
@@ -164,7 +166,7 @@ function flatten(value) {
   let distance = 0;
   /** @type {(item: unknown) => unknown} */
   function visit(item) {
-    const [json, note, lost] = split(item, String(path.at(-1) ?? ''));
+    const [json, note, lost] = split(item, String(path.at(-1) ?? ''), splitRest);
     if (lost && !losses.has(lost)) losses.set(lost, path.reduceRight((loss, name) => loss.under(name), new Mismatch(lost)));
     distance++;
     if (note) {
@@ -189,12 +191,12 @@ function flatten(value) {
 
 /**
  * Some programs use such a value as the scalar, and others call its toJSON(). A String or Number object serves both.
- * @type {(scalar: unknown) => object}
+ * @type {(data: unknown, loss: Loss) => unknown}
  */
-const wrapped = (scalar) => Object.defineProperty(Object(scalar), 'toJSON', { value: () => scalar });
+const wrapped = (data, { members }) => (members === null ? Object.defineProperty(Object(data), 'toJSON', { value: () => data }) : data);
 
-/** @type {(json: any, note: Note) => unknown} */
-function revive(json, { is, unset, loss }) {
+/** @type {(json: any, note: Note, wrap: typeof wrapped) => unknown} */
+function revive(json, { is, unset, loss }, wrap) {
   let value = json;
   if (unset) {
     const entries = Object.entries(json);
@@ -202,11 +204,11 @@ function revive(json, { is, unset, loss }) {
     value = Object.fromEntries(entries);
   }
   if (is) value = REVIVERS[is](value);
-  return loss?.members === null ? wrapped(value) : value;
+  return loss ? wrap(value, loss) : value;
 }
 
-/** @type {(value: unknown, table: [number, Note][], uses: string) => unknown} */
-function restore(value, table, uses) {
+/** @type {(value: unknown, table: [number, Note][], uses: string, wrap?: typeof wrapped) => unknown} */
+function restore(value, table, uses, wrap = wrapped) {
   let used = 0;
   let distance = 0;
   /** @type {(json: unknown) => unknown} */
@@ -216,9 +218,9 @@ function restore(value, table, uses) {
     const noted = ++distance === wanted;
     if (noted) [used, distance] = [used + 1, 0];
     if (hasMembers(json)) for (const name of keysOf(json)) json[name] = visit(json[name]);
-    return noted ? revive(json, note) : json;
+    return noted ? revive(json, note, wrap) : json;
   }
   return visit(value);
 }
 
-module.exports = { flatten, isExact, restore };
+module.exports = { flatten, isExact, isRoot, restore, splitObject };

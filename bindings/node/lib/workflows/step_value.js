@@ -6,6 +6,7 @@
 
 const { isUint8Array } = require('node:util/types');
 const { decodeValue, encodeValue } = require('../jobs/job_attempt.js');
+const { guard, splitGuarded } = require('../legacy/step_proxy.js');
 const { Mismatch, encodeError, payloadError } = require('../payload/payload_errors.js');
 const { flatten, isExact, restore } = require('./step_notes.js');
 
@@ -27,11 +28,12 @@ const inStep = (step, message) => `step ${JSON.stringify(step)}: ${message}`;
 
 /**
  * Throws if the value cannot be recorded with its types.
- * @type {(value: unknown, refusal?: Error) => { encoded: Encoded, losses: Mismatch[], retyped: string | undefined }}
+ * @type {(value: unknown, refusal?: Error, splitRest?: typeof splitGuarded) =>
+ *   { encoded: Encoded, losses: Mismatch[], retyped: string | undefined }}
  */
-function encodeTyped(value, refusal) {
+function encodeTyped(value, refusal, splitRest) {
   try {
-    const { json, notes, losses, retyped } = flatten(value);
+    const { json, notes, losses, retyped } = flatten(value, splitRest);
     const parts = refusal === undefined ? notes : `${notes || NO_NOTES},${JSON.stringify(
       { message: refusal.message.slice(0, MESSAGE_CHARACTERS_MAX), field: Reflect.get(refusal, 'field') ?? '' })}`;
     const text = parts && `${PREFIX}[${parts}]`;
@@ -66,9 +68,11 @@ function encodeRefused(value, refusal) {
 
 /** @type {(value: unknown, step: string, rules: Rules) => Encoded} */
 function encodeStepValue(value, step, rules) {
+  // As everywhere, whole bytes come back as a Buffer, which is a Uint8Array too.
+  const needsNoNotes = () => isUint8Array(value) || isExact(value);
+  if (!rules.checksAllLosses) return needsNoNotes() ? encodeJson(value) : encodeTyped(value, undefined, splitGuarded).encoded;
   try {
-    // As everywhere, whole bytes come back as a Buffer, which is a Uint8Array too.
-    if (isUint8Array(value) || isExact(value)) return encodeJson(value);
+    if (needsNoNotes()) return encodeJson(value);
     const { encoded, losses, retyped } = encodeTyped(value);
     for (const loss of losses) {
       const error = encodeError(loss);
@@ -88,26 +92,27 @@ function encodeStepValue(value, step, rules) {
   }
 }
 
-/** @type {(recorded: Recorded) => { value: unknown, refusal?: Error }} */
-function readRecorded(recorded) {
+/** @type {(recorded: Recorded, step: string, rules: Rules) => { value: unknown, refusal?: Error }} */
+function readRecorded(recorded, step, rules) {
   const json = decodeValue(recorded);
   if (!recorded.text.startsWith(PREFIX)) return { value: json };
   const [table, uses, refused] = JSON.parse(recorded.text.slice(PREFIX.length));
-  return { value: restore(json, table, uses), refusal: refused && payloadError(refused.message, refused.field) };
+  const value = restore(json, table, uses, rules.checksAllLosses ? undefined : (data, loss) => guard(data, loss, step));
+  return { value, refusal: refused && payloadError(refused.message, refused.field) };
 }
 
 /** No release of the workflow can read these steps' values, so a pause would not help. */
 const refusals = new WeakSet();
 
-/** @type {(recorded: Recorded) => unknown} */
-function decodeStepValue(recorded) {
-  const { value, refusal } = readRecorded(recorded);
+/** @type {(recorded: Recorded, step: string, rules: Rules) => unknown} */
+function decodeStepValue(recorded, step, rules) {
+  const { value, refusal } = readRecorded(recorded, step, rules);
   if (!refusal) return value;
   refusals.add(refusal);
   throw refusal;
 }
 
-/** @type {(recorded: Recorded) => unknown} */
-const decodeForCompensation = (recorded) => readRecorded(recorded).value;
+/** @type {typeof decodeStepValue} */
+const decodeForCompensation = (recorded, step, rules) => readRecorded(recorded, step, rules).value;
 
 module.exports = { decodeForCompensation, decodeStepValue, encodeJson, encodeStepValue, refusals };

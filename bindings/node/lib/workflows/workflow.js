@@ -68,8 +68,9 @@ function stepRequest({ ordered, rules }, name, run, third, fourth) {
     ...options.policy !== undefined && stepPolicy(options.policy),
     durationNs: limitOf(options),
     step: new Step(run, typed ? (value) => encodeStepValue(value, name, rules) : encodeJson),
-    read: checked ?? decodeStepValue,
-    compensate: compensation(short || third === undefined ? options.compensate : third, checked ?? decodeForCompensation),
+    read: checked ?? ((action) => decodeStepValue(action, name, rules)),
+    compensate: compensation(short || third === undefined ? options.compensate : third,
+      checked ?? ((action) => decodeForCompensation(action, name, rules))),
   };
 }
 

@@ -10,6 +10,7 @@ const { Descent } = require('./workflow_descent.js');
 const { Interest, expose, followPromise, interests, mayWait } = require('./workflow_interest.js');
 const { Paths } = require('./workflow_paths.js');
 
+/** @import { Rules } from '../base/defaults.js' */
 /** @import { Command } from './workflow_command.js' */
 /** @import { Listen } from './workflow_interest.js' */
 
@@ -28,17 +29,20 @@ class Races {
   /** @type {string | undefined} of the signal that began this turn */
   #signal;
   #descent = new Descent();
+  #rules;
   #open;
   #onSettled;
 
   /**
-   * @param {boolean} isDeep whether no loser may take a signal
+   * @param {Rules} rules
    * @param {Set<Command>} open the routine's
    * @param {Listen} onSettled
    */
-  constructor(isDeep, open, onSettled) {
+  constructor(rules, open, onSettled) {
+    this.#rules = rules;
     this.#open = open;
-    this.isDeep = isDeep;
+    /** Whether no loser may take a signal. */
+    this.isDeep = rules.get('replayChecks') === 'deep';
     this.paths = new Paths(onSettled);
     this.#onSettled = onSettled;
   }
@@ -48,11 +52,15 @@ class Races {
    * @type {(racers: Promise<unknown>[], bare: Command[], raced: Promise<unknown>) => void} `bare` has the flow's own
    */
   add(racers, bare, raced) {
+    if (this.#rules.get('lostWaits') === 'open') return;
     const own = racers.flatMap((racer) => interests.get(racer) ?? []);
     const waits = [...bare, ...own.flatMap(({ wait }) => wait ?? [])];
     // Sooner would break a callback that sets a flag, and a loser that is kept for later.
     this.#losers = this.#losers.filter((loser) => {
       const isOver = loser.wait?.done || waits.some((wait) => wait.signal === loser.wait?.signal);
+      if (isOver && loser.wait && !loser.wait.done && !waits.includes(loser.wait)) {
+        this.#rules.conflict('lostWaits', 'a wait behind `then` that has lost a race takes no signal, but in release 0.3 it did', '0.3');
+      }
       if (isOver) loser.leave();
       return !isOver;
     });

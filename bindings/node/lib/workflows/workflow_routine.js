@@ -40,10 +40,10 @@ class Routine {
   /**
    * @param {PromiseWatch} promises
    * @param {Unwinds} unwinds when its program may count on Suspended
-   * @param {boolean} isDeep whether no wait that has lost a race may take a signal
+   * @param {import('../base/defaults.js').Rules} rules
    */
-  constructor(promises, unwinds, isDeep) {
-    this.races = new Races(isDeep, this.open, listen);
+  constructor(promises, unwinds, rules) {
+    this.races = new Races(rules, this.open, listen);
     this.promises = promises;
     this.#unwinds = unwinds;
   }

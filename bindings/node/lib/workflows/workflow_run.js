@@ -210,7 +210,7 @@ class WorkflowRun {
   }
 
   #newRoutine() {
-    return new Routine(this.#promises, this.#unwinds, this.rules.get('replayChecks') === 'deep');
+    return new Routine(this.#promises, this.#unwinds, this.rules);
   }
 
   /** A function that was stopped shares its flow object with the compensations, so the async context decides. */

@@ -147,7 +147,7 @@ class JsonFormat(StateFormat):
             if alias.field not in self._split_fields and alias.is_split_in(again):
                 if self._rules.refuses_loss:
                     raise TypeError(f"{_REFUSAL}{alias}")
-                self._rules.warn_of_loss(alias.field, alias)
+                self._rules.warn_of_loss(alias.field, alias, is_alias=True)
                 self._split_fields.add(alias.field)
 
     def _settle_defaults(self, loaded: Loaded) -> None:
@@ -225,6 +225,6 @@ class AttributeFormat(JsonFormat):
                 self._lose(name, f"a tuple in the attribute {name!r} would load as a list; use a list")
                 del changing[name]
         state = _encoded({name: value for name, value in held.items() if name not in changing} | loaded.unknown)
-        if self._aliases.may_have_any(held.values()):
+        if self._rules.checks_aliases and self._aliases.may_have_any(held.values()):
             self._check_aliases(loaded.instance, state, lambda _kind, name, _value: name not in changing)
         return state

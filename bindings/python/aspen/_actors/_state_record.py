@@ -133,7 +133,8 @@ class RecordFormat(JsonFormat):
     def save(self, loaded: Loaded) -> bytes:
         stored: set[Attribute] = set()
         state, instance = self._encode(loaded, stored), loaded.instance
-        if self._aliases.may_have_any(vars(instance).values() if self._has_only_dict else [instance]):
+        held = vars(instance).values() if self._has_only_dict else [instance]
+        if self._rules.checks_aliases and self._aliases.may_have_any(held):
             self._check_aliases(instance, state, partial(self._is_stored, stored))
         return state
 
