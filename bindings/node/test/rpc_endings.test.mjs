@@ -139,9 +139,9 @@ test('a request that was cut short never looks complete', async (t) => {
   assert.ok(outcomes.every((code) => code === 'CANCELLED' || code === 'SHUTDOWN'), String(outcomes));
 });
 
-for (const defaults of ['0.3', '0.4']) {
+for (const defaults of [undefined, '0.4']) {
   for (const limits of [{}, { concurrencyMax: 2, queueMax: 1 }]) {
-    test(`300 abandoned streams block no method (${defaults}, ${JSON.stringify(limits)})`, async (t) => {
+    test(`300 abandoned streams block no method (${defaults ?? 'no release'}, ${JSON.stringify(limits)})`, async (t) => {
       const node = await embedded(t, { defaults });
       let running = 0;
       await node.serve('orders', {

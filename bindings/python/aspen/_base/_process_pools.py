@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import sys
 import traceback
-from contextvars import Context, ContextVar, copy_context
+from contextvars import Context, copy_context
 from functools import partial
 from typing import Any
 
@@ -24,12 +24,12 @@ _POOLS = (
     "pebble.pool.process",
 )
 _TRACE_VARIABLE = "current_context"  # OpenTelemetry's, in which aspen.otel puts the caller's span and baggage
-_unannounced = ContextVar("aspen.cleared", default=False)  # the context was cleared, and the program names no release
+_warns = False  # this process's context was cleared, and the program names no release
 
 
 def warn_if_cleared() -> None:
     """Call it when the program asks for a handler's context and there is none."""
-    if _unannounced.get():
+    if _warns:
         warn_of_conflict("pool_context", "the worker of a process pool has no current call or job", "0.3")
 
 
@@ -43,6 +43,7 @@ def _starting_process() -> Any:
 
 def clear_worker_context() -> None:
     """Call it in a child, right after the fork. A variable cannot be unset, so a worker gets a new context."""
+    global _warns
     inherited = copy_context()
     dropped = {variable.name for variable in inherited if variable.name.startswith("aspen.")}
     releases = {node._release for node in _lifetime._open}
@@ -54,8 +55,8 @@ def clear_worker_context() -> None:
         return
     if "aspen.otel" in sys.modules:
         dropped.add(_TRACE_VARIABLE)
+    _warns = "" in releases
     context = Context()
-    context.run(_unannounced.set, "" in releases)
     for variable, value in inherited.items():
         if variable.name not in dropped:
             context.run(variable.set, value)
