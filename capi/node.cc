@@ -237,6 +237,13 @@ Result<NodeOptions> convert(const aspen_node_options_t& in) {
   return options;
 }
 
+// What aspen_node_defaults says for a program that names no release. The aspen.hpp of 0.4 passes it on to
+// aspen_defaults_get, and only its address tells it from a named 0.3, which refuses lossy states.
+const char* unnamed_release() {
+  static const auto* const text = new std::string(aspen::Defaults().release());  // never freed
+  return text->c_str();
+}
+
 const char* find_default(const Result<aspen::Defaults>& defaults, const char* option) {
   for (const aspen::defaults::Option& known : aspen::defaults::kOptions) {
     if (defaults && text_or_empty(option) == known.name) return defaults->value(known);
@@ -398,7 +405,9 @@ const char* aspen_node_address(const aspen_node_t* node) {
 }
 
 const char* aspen_node_defaults(const aspen_node_t* node) {
-  return node != nullptr ? node->handle->root.defaults.release() : "";
+  if (node == nullptr) return "";
+  const aspen::Defaults defaults = node->handle->root.defaults;
+  return defaults == aspen::Defaults() ? unnamed_release() : defaults.release();
 }
 
 const char* aspen_node_default(const aspen_node_t* node, const char* option) {
@@ -407,6 +416,7 @@ const char* aspen_node_default(const aspen_node_t* node, const char* option) {
 }
 
 const char* aspen_defaults_get(const char* release, const char* option) {
+  if (release == unnamed_release()) return find_default(aspen::Defaults(), option);
   return find_default(aspen::Defaults::of(text_or_empty(release)), option);
 }
 

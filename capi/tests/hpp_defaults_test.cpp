@@ -58,6 +58,11 @@ TEST_F(Defaults, ANodeNamesAKnownRelease) {
   EXPECT_THROW(open("9.9"), aspen::Error);
 }
 
+TEST_F(Defaults, TheReleaseOfANodeThatNamesNoneLeadsToItsDefaults) {
+  EXPECT_STREQ(aspen_defaults_get(aspen_node_defaults(open("").handle()), "lossy_values"), "warn");
+  EXPECT_STREQ(aspen_defaults_get(aspen_node_defaults(open("0.3").handle()), "lossy_values"), "refuse");
+}
+
 TEST_F(Defaults, ALossyStateWarnsOnceOrIsRefused) {
   const aspen::Node older = open(""), newer = open("0.4");
   testing::internal::CaptureStderr();
