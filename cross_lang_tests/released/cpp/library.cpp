@@ -54,7 +54,7 @@ struct Probe {
 // Loads the plug-in too, unless that is null.
 extern "C" int RUN(const char* dir, const char* plugin) {
   const aspen::Node node = aspen::open(dir).get();
-  if (plugin != nullptr) node.plugin_load(plugin).get();
+  if (plugin != nullptr) node.plugin_load("probe", {.path = plugin}).get();
   return works(node, "library") ? 0 : 1;
 }
 
