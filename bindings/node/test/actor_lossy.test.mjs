@@ -42,11 +42,11 @@ const LOSSY = {
 
 test('lossy states', async (t) => {
   t.mock.method(console, 'error', () => {});
-  const node = await embedded(t);
+  const node = await embedded(t, { defaults: '0.4' });
   let kinds = 0;
   async function thrice(Class, options) {
     const kind = `kind${kinds++}`;
-    await node.actors.register(kind, Class, options);
+    await node.actors.register(kind, Class, { lossyValues: 'warn', ...options });
     const actor = node.actors.get(kind, 'a');
     return [await actor.run(0), await actor.run(1), await actor.run(2)];
   }

@@ -53,7 +53,7 @@ inBothModes('an instance comes back as data, with one warning for each class', a
     assert.deepEqual(aspen.tuple.pack([row.link]), aspen.tuple.pack([link]));
     await flow.step('save', () => node.kv.put(row.link, 'seen'));
     return [row, await flow.child('echo', row.link)];
-  }, { kind: `rows${process.env.ASPEN_REPLAY_ALWAYS}` });
+  }, { kind: `rows${process.env.ASPEN_REPLAY_ALWAYS}`, defaults: '0.4', lossyValues: 'warn' });
   assert.deepEqual(await job.result(), [{ id: 7, at: '1970-01-01T00:00:00.000Z', link }, link]);
   assert.equal(String((await node.kv.get(link)).value), 'seen');
   assert.deepEqual(warned().map((text) => /step "load": (.*) would/.exec(text)[1]),
