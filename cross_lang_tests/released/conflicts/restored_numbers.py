@@ -30,7 +30,9 @@ with subprocess.Popen(command, stdout=subprocess.PIPE) as member:
         subprocess.run([ASPEN, "store", "create", "later"], stdout=subprocess.DEVNULL, check=True)
         with aspen.connect() as node:
             found = [*numbers(node), node.store("later").sequence("ids").next()]
-            leap = "+ 2^40" if 0 < node.put("key", b"").revision - 2**40 < 1000 else "by the clock"
+            node.kv.put("key", b"")
+            entry = node.kv.get("key")
+            leap = "+ 2^40" if entry and 0 < entry.mod_revision - 2**40 < 1000 else "by the clock"
         print(" ".join("small" if number < 2**31 else "large" for number in found) + f", revision {leap}")
     finally:
         member.kill()

@@ -21,12 +21,12 @@ with subprocess.Popen([*command, "--expect", "1", "--peer", address], stdout=sub
         assert member.stdout
         with aspen.connect(json.loads(member.stdout.readline())["ticket"]) as admin:
             with aspen.connect(secret_file="secret", peers=[address]) as program:
-                program.put("app/key", b"value")
+                program.kv.put("app/key", b"value")
                 own, made = program.ticket(), program.ticket(prefix="app/")
             admin.revoke(own)
         try:
             with aspen.connect(made) as holder:
-                holder.get("app/key")
+                holder.kv.get("app/key")
             print("the made ticket works")
         except aspen.PermissionDenied:
             print("the made ticket is refused")
