@@ -14,12 +14,18 @@ import tomllib
 from pathlib import Path
 
 import pytest
-from release_trees import TODAY, compile_program, output_of, with_own_bindings
+from release_trees import TODAY, as_released, compile_program, output_of, with_own_bindings
 
 HERE = Path(__file__).parent
 LANGUAGES = ["python", "node", "go", "cpp"]
 SEED = int(os.environ.get("ASPEN_SAMPLE_SEED", "1"))
 OPTIONS = tomllib.loads((TODAY / "capi/defaults.toml").read_text())["options"]
+COLUMNS = ["0.2", "0.3", "none", "0.4"]
+
+
+def default_of(row, column):
+    since = OPTIONS[row]["since"]
+    return [since[one] for one in COLUMNS[: COLUMNS.index(column) + 1] if one in since][-1]
 
 
 class Probe:
@@ -40,22 +46,26 @@ class Probe:
         assert len(cases) == len(output.splitlines()) > 0
         return cases
 
-    def changed_in(self, release):
-        return {trait for trait, option in self.rows.items() if release in OPTIONS[option]["since"]}
+    def changed(self, first, second):
+        """The traits of the rows in which two columns differ."""
+        return {trait for trait, row in self.rows.items() if default_of(row, first) != default_of(row, second)}
 
-    def unlisted(self, title, before, after, allowed, may_refuse=False):
-        """A case that had no result may have any now."""
+    def corrected(self, release):
+        return set(self.corrections.get(release, ()))
+
+    def unlisted(self, title, before, after, allowed, may_accept=True, may_refuse=False):
+        """With `may_accept`, a case that had no result may have any now. The texts of errors are not compared."""
         assert before.keys() == after.keys()
         found = []
         for name, old in before.items():
             new = after[name]
-            if "error" in old or new == old:
+            if new == old or ("error" in old and (may_accept or "error" in new)):
                 continue
             self.differed |= (reasons := set(allowed) & set(old["traits"]))
             if not reasons and not (may_refuse and "error" in new):
                 found.append(f"{title}: {old} became {new}")
         worked = sum("error" not in case for case in before.values())
-        print(f"{self.language}, {title}: {worked} of {len(before)} cases compared, {len(found)} unlisted differences")
+        print(f"{self.language}, {title}: {worked} of {len(before)} cases worked, {len(found)} unlisted differences")
         assert worked > len(before) / 10
         return found
 
@@ -64,7 +74,7 @@ class Probe:
 def test_the_defaults_differ_only_by_their_rows(language, tmp_path):
     probe = Probe(language, 10, tmp_path)
     old, new = (probe.run(TODAY, ASPEN_DEFAULTS=release) for release in ("0.2", ""))
-    found = probe.unlisted("0.2 to none", old, new, {*probe.changed_in("0.3"), *probe.corrections.get("0.2", ())})
+    found = probe.unlisted("0.2 to none", old, new, probe.changed("0.2", "none") | probe.corrected("0.2"))
     assert not found, "\n".join(found)
 
 
@@ -72,17 +82,23 @@ def test_the_defaults_differ_only_by_their_rows(language, tmp_path):
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_every_difference_from_a_release_is_listed(language, tmp_path):
     probe = Probe(language, 200, tmp_path)
-    old = {release: probe.run(with_own_bindings(release, language)) for release in ("0.2", "0.3")}
-    new = {release: probe.run(TODAY, ASPEN_DEFAULTS=release) for release in ("0.2", "", "0.4")}
-    wrong = {release: set(probe.corrections.get(release, ())) for release in old}
-    found = [
-        *probe.unlisted("0.2 to its defaults", old["0.2"], new["0.2"], wrong["0.2"]),
-        *probe.unlisted("0.2 to today", old["0.2"], new[""], wrong["0.2"] | probe.changed_in("0.3")),
-        *probe.unlisted("0.3 to today", old["0.3"], new[""], wrong["0.3"]),
-        *probe.unlisted("today to 0.4", new[""], new["0.4"], probe.changed_in("0.4"), may_refuse=True),
-    ]
+    old = {
+        "0.2": probe.run(with_own_bindings("0.2", language)),
+        "0.3": probe.run(as_released("0.3", language)),
+        "none": probe.run(as_released("0.4", language)),
+        "0.4": probe.run(as_released("0.4", language), ASPEN_DEFAULTS="0.4"),
+    }
+    new = {column: probe.run(TODAY, ASPEN_DEFAULTS=column.replace("none", "")) for column in old}
+    found = []
+    for column, cases in old.items():
+        wrong = probe.corrected(column)
+        found += probe.unlisted(f"{column} to its column", cases, new[column], wrong, may_accept=column == "0.2")
+        if column in ("0.2", "0.3"):
+            found += probe.unlisted(f"{column} to none", cases, new["none"], wrong | probe.changed(column, "none"))
+    found += probe.unlisted("none to 0.4", new["none"], new["0.4"], probe.changed("none", "0.4"), may_refuse=True)
     assert not found, "\n".join(found)
-    assert probe.differed == {*probe.rows, *wrong["0.2"], *wrong["0.3"]}, "a listed trait makes no difference"
+    listed = {*probe.rows, *probe.corrected("0.2"), *probe.corrected("0.3")}
+    assert probe.differed == listed, "a listed trait makes no difference"
 
 
 @pytest.mark.long
@@ -92,6 +108,6 @@ def test_a_planted_refusal_is_caught(tmp_path):
     table.write_text(table.read_text().replace('lossy_values="warn"', 'lossy_values="refuse"'))
     probe = Probe("python", 0, tmp_path)
     old = probe.run(with_own_bindings("0.2", "python"))
-    listed = {*probe.changed_in("0.3"), *probe.corrections.get("0.2", ())}
+    listed = probe.changed("0.2", "none") | probe.corrected("0.2")
     assert not probe.unlisted("today", old, probe.run(TODAY), listed)
     assert probe.unlisted("planted", old, probe.run(TODAY, PYTHONPATH=str(tmp_path / "planted")), listed)

@@ -12,8 +12,14 @@ import aspen
 def pay(_: object, flow: aspen.Workflow) -> None:
     began = threading.Event()
     other = threading.Thread(target=lambda: began.wait() and flow.step("second", int))
+
+    def first() -> int:
+        began.set()
+        other.join(60)
+        return 1
+
     other.start()
-    flow.step("first", lambda: (began.set(), other.join(60)))
+    flow.step("first", first)
 
 
 with aspen.open("data") as node, node.jobs.workflow("pay", pay, strict=True):

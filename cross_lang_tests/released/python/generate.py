@@ -1,6 +1,7 @@
 """Writes a Python program of random actor classes and workflows, which uses only the API of release 0.2."""
 
 import random
+import sysconfig
 from pathlib import Path
 from typing import NamedTuple
 
@@ -18,6 +19,7 @@ class Trait(NamedTuple):
     read: str = "self.@"
 
 
+PACKAGES = ("pydantic", "annotated_types", "typing_")
 RECORD = "dataclass model"
 LIST = "@: list[int] = FIELD(default_factory=list)"
 LATE = "@x: int = field(init=False)"
@@ -94,6 +96,9 @@ def write(folder: Path, seed: int, count: int) -> None:
         actors.append((style, chance.sample(by_style[style], chance.randint(2, 3))))
     sources = [actor_source(f"{style}{number}", style, traits) for number, (style, traits) in enumerate(actors)]
     here = Path(__file__).parent
+    for package in PACKAGES:  # the environment of a real release has only aspen
+        for path in Path(sysconfig.get_path("purelib")).glob(f"{package}*"):
+            (folder / path.name).symlink_to(path)
     (folder / "probe.py").write_text((here / "probe.py").read_text())
     (folder / "main.py").write_text("\n".join([PRELUDE, *sources, f"main(ACTORS, {seed}, {count // 4})\n"]))
 
