@@ -170,7 +170,8 @@ class CppSuite(Suite):
         output_of(self.compiler(Path("capi/test_member.cc"), "capi_test_member"), self.tree)
 
     def compiler(self, source: Path, program: str) -> Command:
-        language = ["clang-19"] if source.suffix == ".c" else ["clang++-19", "-std=c++20"]
+        standard = "-std=c++20" if source.suffix == ".cpp" else "-std=c++23"  # the users' and the engine's
+        language = ["clang-19"] if source.suffix == ".c" else ["clang++-19", standard]
         link = [f"-L{LIBRARIES}", f"-Wl,-rpath,{LIBRARIES}", "-laspen", "-pthread", "-rdynamic", "-fuse-ld=lld"]
         gtest = [] if source.suffix == ".c" else ["-lgtest_main", "-lgmock", "-lgtest"]
         return [*language, "-I.", f"-I{TODAY}/capi/include", "-o", program, source, *link, *gtest]

@@ -13,6 +13,7 @@ TODAY = Path(__file__).resolve().parents[2]
 LIBRARIES = TODAY / "build/release/lib"
 TREES = TODAY / "build/released"
 COMMITS = {"0.2": "3eb62b6", "0.3": "13e3133", "0.4": "8ee8c50"}
+LAYERS = ("ci", "deploy", "forge", "fuse", "offsite")  # that the programs of conflicts use
 PROGRAM_SECONDS_MAX = 900
 ENVIRONMENT = {name: value for name, value in os.environ.items() if name != "ASPEN_DEFAULTS"} | {
     "ASPEN_LIB_DIR": str(LIBRARIES),
@@ -84,6 +85,10 @@ def as_released(release: str, language: str) -> Path:
             venv.symlink_to(tree / "build/package")
         if language == "node" and not (tree / "build/demo/node/package-lock.json").exists():
             install(tree, language)
+        layers = [name for name in LAYERS if not (tree / f"build/release/lib/aspen-{name}.so").exists()]
+        if language == "shell" and layers:
+            targets = [f"layer_{name}" for name in layers]
+            subprocess.run(["cmake", "--build", "build/release", "--target", *targets], cwd=tree, check=True)
     return tree
 
 
