@@ -146,7 +146,8 @@ class GeneratorTest(unittest.TestCase):
         option = '{ name = "hold_ns", type = "duration", alias = "keep_for" }'
         text = DESCRIPTION.replace("[options.mail]", f'[options.mail]\ngo_struct = "MailOptions"\nfields = [{option}]')
         text = text.replace('"bytes" }]', '"bytes" }, { name = "sent_ms", type = "i64", view = "time" }]')
-        modules = parse(text.replace("[records.letter]", '[records.letter]\npublic = "Post"\nrequired = 2') + "named = true")
+        text = text.replace("[records.letter]", '[records.letter]\npublic = "Post"\nrequired = 2')
+        modules = parse(text + "named = true")
         for target, expected in (
             (python_named, ['to_nanoseconds(keep_for, "keep_for")', "sent: datetime", "-> Call[list[Post]]"]),
             (node_named, ["nanoseconds(keepForMs, 'keepForMs')", "readonly sent: Date;", "result.map(toPost)"]),
