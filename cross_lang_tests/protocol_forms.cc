@@ -364,8 +364,11 @@ Result<Read> read_session_reply(BytesView bytes) {
 }
 
 Json spell(const kv::IndexScanRequest& request) {
-  return {{"index", hex(request.index)},    {"start", hex(request.start)}, {"end", hex(request.end)},
-          {"limit", number(request.limit)}, {"reverse", request.reverse},  {"keys_only", request.keys_only}};
+  Json row = {{"index", hex(request.index)}, {"start", hex(request.start)},
+              {"end", hex(request.end)},     {"limit", number(request.limit)},
+              {"reverse", request.reverse},  {"keys_only", request.keys_only}};
+  if (request.cut) row["cut"] = true;
+  return row;
 }
 
 Json spell(const kv::IndexScanReply& reply) {

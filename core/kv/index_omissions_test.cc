@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <random>
+#include <ranges>
 
 #include "core/kv/derived_rows.h"
 #include "core/kv/index_limits.h"
@@ -41,6 +42,7 @@ class IndexLimits : public testing::Test {
     text.back() = ']';
     text.resize(std::max(text.size() + 1, size) - 1, ' ');
     log.run(*machine, write({put(key, text + '}')}));
+    sizes[key] = text.size() + 1;
   }
 
   void change() {
@@ -93,6 +95,23 @@ class IndexLimits : public testing::Test {
     ASSERT_TRUE(found == Found(expected.begin(), too_long)) << found.size() << " of " << expected.size();
   }
 
+  // All that release 0.3 has in its index.
+  void check_cut() {
+    Found expected;
+    for (const auto& [key, own] : model) {
+      if (sizes[key] > limits::kCutIndexDocumentBytesMax) continue;
+      for (const std::string& value : own | std::views::take(limits::kCutIndexValuesMax)) {
+        if (value.size() + 2 <= limits::kCutIndexValueBytesMax) expected.emplace_back(value, key);
+      }
+    }
+    std::ranges::sort(expected);
+    const bool reverse = random() % 2 == 0;
+    if (reverse) std::ranges::reverse(expected);
+    Found found;
+    ASSERT_TRUE(scan({.index = "i", .reverse = reverse, .keys_only = true, .cut = true}, found));
+    ASSERT_TRUE(found == expected) << found.size() << " of " << expected.size();
+  }
+
   void run(uint64_t seeds) {
     constexpr int kRounds = 45;
     for (uint64_t seed = 1; seed <= seeds && !HasFailure(); ++seed) {
@@ -104,6 +123,7 @@ class IndexLimits : public testing::Test {
         change();
         check();
         if (round % 10 != 9) continue;
+        check_cut();
         auto other = open_machine();  // which has surveyed nothing
         ASSERT_TRUE(restore_from(*other, log.meta(), chunks_of(*machine)));
         machine = std::move(other);
@@ -119,6 +139,7 @@ class IndexLimits : public testing::Test {
   TestLog log;
   std::unique_ptr<StateMachine> machine;
   std::map<Bytes, std::vector<std::string>> model;
+  std::map<Bytes, size_t> sizes;
 };
 
 TEST_F(IndexLimits, ScansGiveWhatTheDocumentsHave) {

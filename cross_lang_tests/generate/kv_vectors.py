@@ -136,7 +136,7 @@ def range_request(row):
 
 def index_scan_request(row):
     out = text(row["index"]) + text(row["start"]) + text(row["end"]) + varint(row["limit"])
-    return out + boolean(row["reverse"]) + boolean(row["keys_only"])
+    return out + boolean(row["reverse"]) + boolean(row["keys_only"]) + (b"\1" if "cut" in row else b"")
 
 
 def index_entry(row):
@@ -367,6 +367,7 @@ KV_VALID = [
     ("range_reply", "a continuation of no bytes", FOUND | {"continuation": b"", "revision": MOST}),
     ("index_scan_request", "some entries", SCAN),
     ("index_scan_request", "names only, from the end", SCAN | {"reverse": True, "keys_only": True}),
+    ("index_scan_request", "only cut entries", SCAN | {"cut": True}),
     ("index_scan_request", "the longest", SCAN | {"index": b"i" * 255, "start": b"a" * 24_580, "end": b"b" * 24_580}),
     ("index_scan_reply", "nothing", SCANNED | {"entries": []}),
     ("index_scan_reply", "two of a value", SCANNED | {"entries": [FOUND_BY, FOUND_BY | {"key": b"l"}]}),

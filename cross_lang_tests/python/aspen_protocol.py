@@ -505,7 +505,8 @@ def range_request(d: Decoder) -> Row:
 
 def index_scan_request(d: Decoder) -> Row:
     row = fields(d, index={"bytes": 255}, start=ENTRY_BOUND, end=ENTRY_BOUND, limit=VERSION)
-    return {**row, **fields(d, reverse="bool", keys_only="bool")}
+    row |= fields(d, reverse="bool", keys_only="bool")
+    return row | (fields(d, cut="bool") if d.data[d.position : d.end] == b"\1" else {})
 
 
 def index_scan_reply(d: Decoder) -> Row:

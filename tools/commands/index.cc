@@ -15,8 +15,8 @@ write. The extractor selects what is indexed:
   number:POINTER  the same, but only numbers, stored as doubles
   tuple:N         item N, from 0, of a packed tuple
   value           the whole value, as bytes
-The first 32 elements of an array are indexed separately. Missing fields, fields over 1 KiB and
-documents over 1 MiB are not indexed.)";
+The elements of an array are indexed separately. A key that lacks the field is not indexed. A scan
+fails when it comes to a value over 16 KiB.)";
 
 constexpr const char* kCreateExamples =
     R"(Existing keys are indexed in the background; `aspen index list` shows the progress.
