@@ -82,7 +82,13 @@ bool ClusterVersion::raise(uint32_t version_max) {
 
 uint32_t ClusterVersion::ceiling(Hold hold) const {
   const bool held = hold == Hold::begins || (hold == Hold::stays && is_held());
-  return held ? kv::kClusterVersionHeldMax : newest();
+  if (!held) return newest();
+  // A sole member's release would have raised the version on demand. The hold's row may say how far.
+  const Result<kv::GetReply> row = machine_.get({upgrade_hold_key()}, kv::Keyspace::system);
+  const bool is_sole = group_.driver().core().config().members.size() == 1;
+  if (!is_sole || !row || !row->record || row->record->value.size() != 1) return kv::kClusterVersionHeldMax;
+  return std::clamp<uint32_t>(static_cast<uint8_t>(row->record->value[0]), kv::kClusterVersionHeldMax,
+                              kv::kClusterVersionMax);
 }
 
 Result<> ClusterVersion::require(uint32_t version, const kv::Command& command) {

@@ -19,6 +19,17 @@ constexpr DurationNs kWriteTime = 2 * kSecond;
 constexpr module::AreaRule kAreas[] = {
     {.area = module::Area::upgrade, .read = module::kOnlyAdmin, .write = module::kOnlyAdmin}};
 
+// One byte: the newest cluster version that the members' release supports. Empty if they run this release.
+Bytes version_of_older_member(module::PeerTable& peers) {
+  constexpr uint32_t kOwn = std::max(kv::kCutScansVersion, kv::kClusterVersionMax);
+  uint32_t oldest = kOwn;
+  for (const crypto::TicketPeer& member : peers.members()) {
+    if (const net::Connection* connection = peers.find(member.node))
+      oldest = std::min(oldest, connection->version(node::kStore).value_or(oldest));
+  }
+  return oldest < kOwn ? Bytes(1, static_cast<char>(oldest)) : Bytes();
+}
+
 module::Made make_module(const module::Wiring& wiring) {
   return std::make_unique<Upgrades>(wiring.context, wiring.node);
 }
@@ -68,7 +79,10 @@ rt::Task<Result<>> Upgrades::stop(rt::Cx& /*cx*/) {
 
 rt::Task<Result<>> Upgrades::hold(rt::Cx& cx) {
   ASPEN_CO_CHECK(context_.identity.membership.require(crypto::Permission::admin, {}));
-  ASPEN_CO_CHECK(co_await context_.store->write(cx, {.then = {{.key = node::upgrade_hold_key()}}}));
+  const Bytes key = node::upgrade_hold_key();
+  const kv::Op put{.key = key, .value = version_of_older_member(context_.peers)};
+  ASPEN_CO_CHECK(
+      co_await context_.store->write(cx, {.compares = {kv::mod_revision_is(key, 0)}, .then = {put}}));
   co_return Result<>();
 }
 
