@@ -2,7 +2,8 @@
 
 LANGUAGE/generate.py writes a program that uses only the API of release 0.2. The program composes its cases from
 *traits*, and prints each case's traits and its result or error. LANGUAGE/differences.toml lists the traits whose
-results may differ: by a row of capi/defaults.toml, or because an earlier release's result was wrong.
+results may differ: by a row of capi/defaults.toml, or because an earlier release's result was wrong. Its
+`unordered` traits issue steps in an order that varies, so chance decides whether `step_order` pauses them.
 """
 
 import json
@@ -33,6 +34,7 @@ class Probe:
         self.language, self.count, self.folder = language, count, folder
         listed = tomllib.loads((HERE / language / "differences.toml").read_text())
         self.rows, self.corrections = listed.get("rows", {}), listed.get("corrections", {})
+        self.unordered = set(listed.get("unordered", ()))
         self.commands = {}
         self.differed = set()  # the listed traits
 
@@ -92,13 +94,14 @@ def test_every_difference_from_a_release_is_listed(language, tmp_path):
     found = []
     for column, cases in old.items():
         wrong = probe.corrected(column)
-        found += probe.unlisted(f"{column} to its column", cases, new[column], wrong, may_accept=column == "0.2")
+        allowed = wrong | (probe.unordered if default_of("step_order", column) == "fixed" else set())
+        found += probe.unlisted(f"{column} to its column", cases, new[column], allowed, may_accept=column == "0.2")
         if column in ("0.2", "0.3"):
             found += probe.unlisted(f"{column} to none", cases, new["none"], wrong | probe.changed(column, "none"))
     found += probe.unlisted("none to 0.4", new["none"], new["0.4"], probe.changed("none", "0.4"), may_refuse=True)
     assert not found, "\n".join(found)
     listed = {*probe.rows, *probe.corrected("0.2"), *probe.corrected("0.3")}
-    assert probe.differed == listed, "a listed trait makes no difference"
+    assert probe.differed - probe.unordered == listed, "a listed trait makes no difference"
 
 
 @pytest.mark.long
