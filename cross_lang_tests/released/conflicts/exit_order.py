@@ -8,4 +8,4 @@ atexit.register(lambda: print("closed", node.closed))
 
 import aspen  # noqa: E402
 
-node = aspen.open("data")
+node: aspen.Node = aspen.open("data")
