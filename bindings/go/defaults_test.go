@@ -51,8 +51,8 @@ func TestDefaultsComeFromTheOptionTheAppTheNodeAndTheEnvironment(t *testing.T) {
 	}{
 		{"", "", "", "", false},
 		{"", "", "", " 0.4\n", true},
-		{"", "", "0.3", "0.4", false},
-		{"", "0.4", "0.3", "", true},
+		{"", "", "0.2", "0.4", false},
+		{"", "0.4", "0.2", "", true},
 		{"warn", "0.4", "", "", false},
 		{"refuse", "0.2", "", "", true},
 	} {

@@ -101,6 +101,9 @@ func (j *Jobs) workflow(ctx context.Context, kind string, o JobWorkerOptions, re
 	var abandoned atomic.Int32
 	return j.work(ctx, kind, o, true, release, func(ctx context.Context, attempt *JobAttempt) (any, error) {
 		losses := newLossCheck("workflow kind "+kind, o.LossyValues, attempt.defaults)
+		if losses.isPartial && !attempt.ordered {
+			losses.refuses = false // release 0.3 let a run of 0.2 finish
+		}
 		skips := statedOr(o.BadSignals, defaultsOf(attempt.defaults).badSignals) == "skip"
 		return runWorkflow(ctx, attempt, &abandoned, runRules{losses, skips}, handler)
 	})

@@ -17,7 +17,7 @@ type lossCheck struct {
 	refuses bool
 	found   map[declaredField]string // the warnings
 
-	isPartial bool   // it does not apply to aliases and checkpoints
+	isPartial bool   // it does not apply to aliases, checkpoints and unordered runs
 	hint      string // for a program that has chosen neither the option nor a release
 }
 

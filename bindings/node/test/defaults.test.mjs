@@ -41,8 +41,8 @@ test('an unknown release or value is refused with the known ones', async (t) => 
 for (const { refuses, ...given } of [
   { variable: ' ', refuses: false },
   { variable: ' 0.4\n', refuses: true },
-  { variable: '0.4', node: '0.3', refuses: false },
-  { node: '0.3', app: '0.4', refuses: true },
+  { variable: '0.4', node: '0.2', refuses: false },
+  { node: '0.2', app: '0.4', refuses: true },
   { app: '0.4', option: 'warn', refuses: false },
 ]) {
   test(`the nearest choice decides in a named store: ${JSON.stringify(given)}`, async (t) => {

@@ -54,9 +54,9 @@ def test_an_unknown_value_is_refused(embedded, tmp_path, monkeypatch):
     [
         (None, None, None, " ", False),
         (None, None, None, " 0.4\n", True),
-        (None, None, "0.3", "0.4", False),
+        (None, None, "0.2", "0.4", False),
         (None, None, "0.4", "", True),
-        (None, "0.4", "0.3", "", True),
+        (None, "0.4", "0.2", "", True),
         ("warn", "0.4", "0.4", "0.4", False),
     ],
 )

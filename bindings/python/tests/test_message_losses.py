@@ -57,9 +57,9 @@ def test_an_app_retries_by_its_release(embedded: aspen.Node, release: str, rule:
 
 @pytest.mark.parametrize(
     ("release", "rule", "waits"),
-    [("0.3", None, False), ("0.3", "wait", True), ("0.4", None, True), ("0.4", "skip", False)],
+    [(None, None, False), (None, "wait", True), ("0.4", None, True), ("0.4", "skip", False)],
 )
-def test_a_flush_waits_for_an_empty_group_by_its_release(tmp_path: Path, release: str, rule: Any, waits: bool) -> None:
+def test_a_flush_waits_for_an_empty_group_by_its_release(tmp_path: Path, release: Any, rule: Any, waits: bool) -> None:
     with aspen.open(tmp_path, defaults=release) as node:
         node.publish("other", "")
         with node.subscribe("a", "g", delivery="reliable") as leaving:

@@ -30,6 +30,7 @@ Request = tuple[
     list[str],
     list[str],
     list[str],
+    bool,
 ]
 
 
