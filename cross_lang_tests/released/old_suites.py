@@ -13,6 +13,7 @@ from pathlib import Path
 from release_trees import COMMITS, ENVIRONMENT, LIBRARIES, TODAY, TREES, is_outdated, output_of
 
 FILE_SECONDS_MAX = 1200
+LIBRARY = LIBRARIES / "libaspen.so"
 WHOLE_FILE = "(the file)"  # the name under which a file fails that does not load, or that ends early
 
 Results = dict[str, bool]  # whether each test has passed; skipped tests are absent
@@ -95,8 +96,13 @@ class PythonSuite(Suite):
             if outdated:
                 output_of([sys.executable, "-m", "venv", "--clear", self.venv], TODAY)
                 output_of([self.venv / "bin/python", "-m", "pip", "install", "--quiet", *needed], TODAY)
-                (packages,) = self.venv.glob("lib/*/site-packages")
-                (packages / "today.pth").write_text(f"{TODAY}/build/demo/venv/{packages.relative_to(self.venv)}\n")
+        (packages,) = self.venv.glob("lib/*/site-packages")
+        todays = list((TODAY / "build/demo/venv" / packages.relative_to(self.venv)).glob("*aspen*"))
+        changed = max(path.stat().st_ctime_ns for folder in todays for path in folder.rglob("*.py"))
+        with is_outdated("python-package", f"{needed} {changed} {LIBRARY.stat().st_mtime_ns}") as outdated:
+            if outdated:
+                output_of(["rm", "-rf", *packages.glob("*aspen*")], TODAY)
+                output_of(["cp", "-a", *todays, packages], TODAY)
 
     def run(self, file: Path, log: Path, release: str) -> Results:
         folder = self.tree / "bindings/python"
@@ -121,7 +127,8 @@ class NodeSuite(Suite):
         project = self.tree / "bindings/node"
         (project / "package.json").write_text(package)
         output_of(["cp", "-al", installed / "node_modules", project], TODAY)
-        output_of(["cp", "-al", TODAY / "build/demo/node/node_modules/aspen", project / "node_modules"], TODAY)
+        todays = (TODAY / "build/demo/node/node_modules" / name for name in ("aspen", ".bin"))
+        output_of(["cp", "-al", *todays, project / "node_modules"], TODAY)
 
     def run(self, file: Path, log: Path, release: str) -> Results:
         project = self.tree / "bindings/node"
