@@ -61,7 +61,7 @@ type NodeOptions struct {
 	MoveBytesPerSecond  uint64        // limits the copies of logs and named stores that this member sends; 0: the default
 	UpgradeHold         bool          // keeps the cluster version until `aspen upgrade finish`
 	Mesh                *MeshOptions  // a pointer, so that NodeOptions can be compared
-	Defaults            string        // the release that the program was written for, such as "0.4"; empty: $ASPEN_DEFAULTS, or "0.3"
+	Defaults            string        // the release that the program was written for, such as "0.4"; empty: $ASPEN_DEFAULTS, or none
 }
 
 // MeshOptions are how a member or an embedded node appears in the mesh.

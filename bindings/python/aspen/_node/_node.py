@@ -216,7 +216,7 @@ def open(
     `dir` is created when absent (its parent must exist) and reopened when it holds an embedded node.
     A new one begins with the backup in the directory `restore_from`, all of which is checked first (errors: NotFound,
     Corrupt, AlreadyExists when `dir` is not new).
-    `defaults` is the release that the program was written for, such as "0.4"; by default $ASPEN_DEFAULTS, or "0.3".
+    `defaults` is the release that the program was written for, such as "0.4"; by default $ASPEN_DEFAULTS, or none.
     `timeout` is in seconds (30 when None). Errors: InUse (open in another node or process), WrongNode (it holds
     a member of a network), Corrupt, Unsupported (a later format), Io.
     """
