@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/mutant.h"
 #include "core/kv/index_limits.h"
 #include "core/kv/index_numbers.h"
 #include "core/kv/range_read.h"
@@ -117,7 +118,8 @@ void cut_entries(std::vector<IndexEntry>& entries, const Extractor& extractor, b
   std::erase_if(entries, [&](const IndexEntry& entry) {
     const auto [known, is_new] = values.try_emplace(entry.key);
     if (is_new) known->second = extractor.cut(entry.record.value).values;
-    return !std::ranges::binary_search(known->second, entry.value);
+    return !std::ranges::binary_search(known->second, entry.value) &&
+           !ASPEN_MUTANT("kv-index-cut-scan-whole");
   });
   for (IndexEntry& entry : entries) {
     if (keys_only) entry.record.value.clear();
