@@ -33,6 +33,7 @@ type releaseDefaults struct {
 	failedJobs        string
 	failedEvents      string
 	badRequests       string
+	stepTimeouts      string
 	containerLimits   bool
 	ticketFiles       string
 	secretTickets     string
@@ -68,13 +69,13 @@ type releaseDefaults struct {
 	lossLines         string
 }
 
-var unstatedDefaults = releaseDefaults{false, "all", "none", "compensate", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "skip", "keys", false, false, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse", true, "follow", "root", "leap", "hide", "top_down", "wait", "cached", "all", true, "inferred", true, "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "stderr"}
+var unstatedDefaults = releaseDefaults{false, "all", "none", "compensate", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "skip", "keys", false, false, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse", "apply", true, "follow", "root", "leap", "hide", "top_down", "wait", "cached", "all", true, "inferred", true, "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "stderr"}
 
 var defaultsByRelease = map[string]releaseDefaults{
-	"0.2": {false, "names", "none", "compensate", "raise", "warn", "fields", "json", "unwind", "local", "0", "stay", "default", "none", "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "count", false, "command", "own", "backup", "show", "all", "exit", "plain", "passed", false, "stated", false, "all", "drop", "any", "fail", "replay", "final", "open", "end", "keep", "fixed", "refuse", "fail", "plain", "close", "shared", "inherit", "import", "keep", "return", "system", "silent"},
-	"0.3": {false, "all", "none", "compensate", "skip", "refuse", "stored", "typed", "drop", "durable", "0", "stay", "environment", "none", "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "count", false, "command", "own", "backup", "show", "all", "exit", "plain", "passed", false, "stated", false, "some", "drop", "fixed", "fail", "replay", "final", "open", "end", "keep", "fixed", "refuse", "fail", "plain", "close", "shared", "inherit", "import", "keep", "return", "system", "silent"},
-	"0.4": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse", true, "follow", "root", "leap", "hide", "top_down", "wait", "cached", "all", true, "inferred", true, "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "stderr"},
-	"0.5": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse", true, "follow", "root", "leap", "hide", "top_down", "wait", "cached", "all", true, "inferred", true, "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "stderr"},
+	"0.2": {false, "names", "none", "compensate", "raise", "warn", "fields", "json", "unwind", "local", "0", "stay", "default", "none", "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "count", "ignore", false, "command", "own", "backup", "show", "all", "exit", "plain", "passed", false, "stated", false, "all", "drop", "any", "fail", "replay", "final", "open", "end", "keep", "fixed", "refuse", "fail", "plain", "close", "shared", "inherit", "import", "keep", "return", "system", "silent"},
+	"0.3": {false, "all", "none", "compensate", "skip", "refuse", "stored", "typed", "drop", "durable", "0", "stay", "environment", "none", "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "count", "ignore", false, "command", "own", "backup", "show", "all", "exit", "plain", "passed", false, "stated", false, "some", "drop", "fixed", "fail", "replay", "final", "open", "end", "keep", "fixed", "refuse", "fail", "plain", "close", "shared", "inherit", "import", "keep", "return", "system", "silent"},
+	"0.4": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse", "apply", true, "follow", "root", "leap", "hide", "top_down", "wait", "cached", "all", true, "inferred", true, "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "stderr"},
+	"0.5": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse", "apply", true, "follow", "root", "leap", "hide", "top_down", "wait", "cached", "all", true, "inferred", true, "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "stderr"},
 }
 
 var optionValues = map[string][]string{
@@ -103,6 +104,7 @@ var optionValues = map[string][]string{
 	"failed_jobs":        {"day", "fortnight"},
 	"failed_events":      {"drop", "keep"},
 	"bad_requests":       {"count", "excuse"},
+	"step_timeouts":      {"ignore", "apply"},
 	"ticket_files":       {"command", "follow"},
 	"secret_tickets":     {"own", "root"},
 	"restored_numbers":   {"backup", "leap"},

@@ -32,6 +32,7 @@ class Defaults(NamedTuple):
     failed_jobs: str
     failed_events: str
     bad_requests: str
+    step_timeouts: str
     container_limits: bool
     ticket_files: str
     secret_tickets: str
@@ -96,6 +97,7 @@ UNSTATED = Defaults(
     failed_jobs="fortnight",
     failed_events="keep",
     bad_requests="excuse",
+    step_timeouts="apply",
     container_limits=True,
     ticket_files="follow",
     secret_tickets="root",
@@ -160,6 +162,7 @@ BY_RELEASE = {
         failed_jobs="day",
         failed_events="drop",
         bad_requests="count",
+        step_timeouts="ignore",
         container_limits=False,
         ticket_files="command",
         secret_tickets="own",
@@ -223,6 +226,7 @@ BY_RELEASE = {
         failed_jobs="day",
         failed_events="drop",
         bad_requests="count",
+        step_timeouts="ignore",
         container_limits=False,
         ticket_files="command",
         secret_tickets="own",
@@ -286,6 +290,7 @@ BY_RELEASE = {
         failed_jobs="fortnight",
         failed_events="keep",
         bad_requests="excuse",
+        step_timeouts="apply",
         container_limits=True,
         ticket_files="follow",
         secret_tickets="root",
@@ -349,6 +354,7 @@ BY_RELEASE = {
         failed_jobs="fortnight",
         failed_events="keep",
         bad_requests="excuse",
+        step_timeouts="apply",
         container_limits=True,
         ticket_files="follow",
         secret_tickets="root",
@@ -410,6 +416,7 @@ VALUES = {
     "failed_jobs": ("day", "fortnight"),
     "failed_events": ("drop", "keep"),
     "bad_requests": ("count", "excuse"),
+    "step_timeouts": ("ignore", "apply"),
     "ticket_files": ("command", "follow"),
     "secret_tickets": ("own", "root"),
     "restored_numbers": ("backup", "leap"),
