@@ -134,7 +134,7 @@ class ReplyStream {
     if (this.#closers === undefined || !byClose) return false;
     const { release } = this.#owner;
     if (this.#metadata === undefined) {  // no program of 0.3 has that option
-      new Rules('a call', {}, release).conflict('closedStream', 'its reader fails because another task closed the stream', '0.3');
+      new Rules('a call', {}, release).conflict('closedStream', 'another task closed its stream, and in release 0.3 the reader then ended without an error', '0.3');
     }
     return defaultsOf(release).closedStream === 'end';
   }

@@ -36,9 +36,13 @@ function compensation(compensate, read) {
   return async (action) => compensate(await read(action));
 }
 
-/** @type {(options: aspen.CallOptions) => number} 0 also for a value that earlier releases ignored */
-const limitOf = ({ timeoutMs }) => (
-  typeof timeoutMs === 'number' && timeoutMs > 0 && timeoutMs <= LIMIT_MS_MAX ? nanoseconds(timeoutMs, 'timeoutMs') : 0);
+/** @type {(rules: WorkflowRun['rules'], options: aspen.CallOptions) => number} 0 also for a value that earlier releases ignored */
+function limitOf(rules, { timeoutMs }) {
+  const isValid = typeof timeoutMs === 'number' && timeoutMs > 0 && timeoutMs <= LIMIT_MS_MAX;
+  if (!isValid || rules.get('stepTimeouts') === 'ignore') return 0;
+  rules.conflict('stepTimeouts', 'release 0.3 ignored timeoutMs of a step, a child, a join or an actor call', '0.3');
+  return nanoseconds(timeoutMs, 'timeoutMs');
+}
 
 /** @type {(name: string, make: () => unknown, read: Reader) => Request} */
 const recordedRequest = (name, make, read) => ({ kind: api.JOBS_COMMAND_STEP, name, step: new Step(make, encodeJson), read });
@@ -66,7 +70,7 @@ function stepRequest({ ordered, rules }, name, run, third, fourth) {
     kind: api.JOBS_COMMAND_STEP,
     name: text(name, 'name'),
     ...options.policy !== undefined && stepPolicy(options.policy),
-    durationNs: limitOf(options),
+    durationNs: limitOf(rules, options),
     step: new Step(run, typed ? (value) => encodeStepValue(value, name, rules) : encodeJson),
     read: checked ?? ((action) => decodeStepValue(action, name, rules)),
     compensate: compensation(short || third === undefined ? options.compensate : third,
@@ -87,8 +91,8 @@ function waitRequest(name, options) {
   return { kind: api.JOBS_COMMAND_WAIT, name: text(name, 'name'), durationNs, read: reader(returns) };
 }
 
-/** @type {(kind: string, payload: unknown, options?: ChildOptions) => Request} */
-function childRequest(kind, payload, options) {
+/** @type {(workflow: WorkflowRun, kind: string, payload: unknown, options?: ChildOptions) => Request} */
+function childRequest({ rules }, kind, payload, options) {
   const given = knownOptions(options, ...JOBS_CHILD_OPTIONS, 'returns', 'compensate');
   const read = reader(given.returns);
   return {
@@ -96,7 +100,7 @@ function childRequest(kind, payload, options) {
     name: text(kind, 'kind'),
     value: encodeValue(payload),
     policy: jobsChildOptions(given),
-    durationNs: limitOf(given),
+    durationNs: limitOf(rules, given),
     read,
     compensate: compensation(given.compensate, read),
   };
@@ -149,12 +153,12 @@ class Workflow extends Attempt {
 
   /** @type {(kind: string, payload?: unknown, options?: ChildOptions) => Promise<any>} */
   child(kind, payload, options) {
-    return this.#run.ask(this.child, () => childRequest(kind, payload, options));
+    return this.#run.ask(this.child, () => childRequest(this.#run, kind, payload, options));
   }
 
   /** @type {(kind: string, payload?: unknown, options?: ChildOptions) => aspen.FlowHandle<any>} */
   childOf(kind, payload, options) {
-    return this.#run.ask(this.childOf, () => concurrent(childRequest(kind, payload, options)));
+    return this.#run.ask(this.childOf, () => concurrent(childRequest(this.#run, kind, payload, options)));
   }
 
   /** @type {aspen.Workflow['select']} */
@@ -179,14 +183,14 @@ class Workflow extends Attempt {
     return this.#run.ask(this.join, () => {
       const given = knownOptions(options, 'returns');
       const name = text(child, 'a job id');
-      return { kind: api.JOBS_COMMAND_JOIN, name, read: reader(given.returns), durationNs: limitOf(given) };
+      return { kind: api.JOBS_COMMAND_JOIN, name, read: reader(given.returns), durationNs: limitOf(this.#run.rules, given) };
     });
   }
 
   /** @type {aspen.Workflow['actor']} */
   actor(kind, id, options) {
     const given = knownOptions(/** @type {Typed} */ (options), 'returns');
-    const actor = { target: text(kind, 'kind'), id: text(id, 'id'), durationNs: limitOf(given) };
+    const actor = { target: text(kind, 'kind'), id: text(id, 'id'), durationNs: limitOf(this.#run.rules, given) };
     const read = replyReader(given.returns);
     return methodProxy((method) => {
       /** @type {(...args: unknown[]) => Promise<unknown>} */
