@@ -242,8 +242,7 @@ void Program::add_store(CLI::App* command) {
 CLI::Option* Program::add_defaults(CLI::App* command) {
   // Each node of this process reads the variable, and the programs that it runs inherit it.
   const auto take = [](const std::string& release) { setenv("ASPEN_DEFAULTS", release.c_str(), 1); };
-  const std::string help =
-      fmt::format("the release whose defaults apply (default: $ASPEN_DEFAULTS, or {})", defaults::kUnstated);
+  const std::string help = "the release whose defaults apply (default: $ASPEN_DEFAULTS, or none)";
   return command->add_option_function<std::string>("--defaults", take, help)
       ->check(CLI::IsMember(Words(std::begin(defaults::kReleases), std::end(defaults::kReleases))))
       ->option_text("RELEASE");
