@@ -1,5 +1,6 @@
 """A release's own tests of its bindings, run against today's bindings and library, one file at a time."""
 
+import html
 import json
 import re
 import shutil
@@ -21,7 +22,7 @@ Command = Sequence[str | Path]
 
 
 def unpack_tests(release: str, tree: Path) -> None:
-    folders = "bindings", "capi", "cross_lang_tests/fixtures", "torture"
+    folders = "bindings", "capi", "cross_lang_tests/fixtures", "examples", "torture"
     archive = subprocess.check_output(["git", "archive", COMMITS[release], *folders], cwd=TODAY)
     subprocess.run(["tar", "-x"], cwd=tree, input=archive, check=True)
     (tree / "build").symlink_to(TODAY / "build")
@@ -29,7 +30,7 @@ def unpack_tests(release: str, tree: Path) -> None:
 
 def junit_results(element: ET.Element, prefix: str = "") -> Iterator[tuple[str, bool]]:
     for child in element:
-        name = child.get("name", "")
+        name = html.unescape(child.get("name", ""))  # Node.js escapes it twice
         if child.tag == "testsuite":
             yield from junit_results(child, prefix if name == "pytest" else f"{prefix}{name}/")
         elif child.tag == "testcase" and child.find("skipped") is None:
