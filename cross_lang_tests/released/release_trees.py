@@ -6,7 +6,7 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 TODAY = Path(__file__).resolve().parents[2]
@@ -23,7 +23,7 @@ ENVIRONMENT = {name: value for name, value in os.environ.items() if name != "ASP
 }
 
 
-def output_of(command: list[str | Path], folder: Path, **variables: str) -> str:
+def output_of(command: Sequence[str | Path], folder: Path, **variables: str) -> str:
     environment = ENVIRONMENT | variables
     done = subprocess.run(
         command, cwd=folder, env=environment, capture_output=True, text=True, timeout=PROGRAM_SECONDS_MAX, check=False
@@ -76,7 +76,7 @@ def install(tree: Path, language: str) -> None:
 
 def as_released(release: str, language: str) -> Path:
     """The release with its own engine, from the cache of scripts/upgrade_test, and its package for that language."""
-    build = [TODAY / "scripts/upgrade_test", "--build-only", "--release", COMMITS[release]]
+    build = [str(TODAY / "scripts/upgrade_test"), "--build-only", "--release", COMMITS[release]]
     tree = Path(subprocess.check_output(build, text=True).splitlines()[-1]).parents[3]
     with (tree / "build/demo.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)

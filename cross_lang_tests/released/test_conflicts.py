@@ -1,8 +1,8 @@
 """Where releases 0.3 and 0.4 conflict, a program gets the result of the release that it names.
 
-Each program in conflicts/ uses only the API of 0.3, and is named after its row of capi/defaults.toml. It runs in an empty
-directory. $ASPEN is the command, and $ASPEN_TICKET names a new cluster if the program mentions it. Its comments say what
-it prints:
+Each program in test_programs/ uses only the API of 0.3, and is named after its row of capi/defaults.toml. It runs in
+an empty directory. $ASPEN is the command, and $ASPEN_TICKET names a new cluster if the program mentions it. Its
+comments say what it prints:
 
     0.3: TEXT     on the real 0.3, and today with that release named
     0.4: TEXT     likewise; also for a program that names no release, unless there is a line `none: TEXT`
@@ -22,7 +22,7 @@ from pathlib import Path
 import pytest
 from release_trees import ENVIRONMENT, TODAY, as_released, compile_program
 
-PROGRAMS = sorted(path for path in (Path(__file__).parent / "conflicts").iterdir() if path.is_file())
+PROGRAMS = sorted(path for path in (Path(__file__).parent / "test_programs").iterdir() if path.is_file())
 LANGUAGES = {".py": "python", ".js": "node", ".go": "go", ".cpp": "cpp", ".sh": "shell"}
 SECONDS_MAX = 300
 SCRIPTS = [path for path in PROGRAMS if path.suffix in (".py", ".js")]

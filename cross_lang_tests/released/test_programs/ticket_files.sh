@@ -6,11 +6,12 @@ set -eu
 trap 'jobs -p | xargs -r kill 2>/dev/null || true; wait' EXIT
 await() { for _ in $(seq 300); do "$@" >/dev/null 2>&1 && return; sleep 0.1; done; return 1; }
 
-"$ASPEN" ticket create --prefix app/ | tee first >ticket
+"$ASPEN" ticket create --prefix app/ >first
+cp first ./ticket
 timeout 8 "$ASPEN" watch app/ --ticket @ticket >events &
 changes() { "$ASPEN" kv put app/key seen && grep seen events; }
 await changes
-"$ASPEN" ticket create --prefix app/ >ticket
+"$ASPEN" ticket create --prefix app/ >./ticket
 "$ASPEN" ticket revoke "$(cat first)" >/dev/null
 status=0
 wait $! || status=$?
