@@ -18,10 +18,11 @@ namespace {
 
 class ProtocolFixtures : public testing::TestWithParam<const char*> {};
 
-// A configuration, a hard state and a quota list are right without their last fields, too.
+// A configuration, a hard state, a quota list and a cut scan are right without their last fields, too.
 bool has_last_field(const Json& value) {
   if (!value.is_object()) return false;
   if (value.contains("quotas")) return !value["quotas"].empty() && value["quotas"].back().contains("other");
+  if (value.contains("cut")) return true;
   if (value.contains("vote")) return value["promise"] != "0";
   return value.contains("config") ? has_last_field(value["config"])
                                   : value.contains("removed") && !value["removed"].empty();
