@@ -169,11 +169,12 @@ def test_protocol(row):
             valid += 1
         except Refused:
             pass
-    # A configuration and a hard state are right without their last fields, too.
+    # A configuration, a hard state and a cut scan are right without their last fields, too.
     whole = row["value"].get("config", row["value"]) if isinstance(row["value"], dict) else {}
     last = isinstance(whole, dict) and (whole.get("removed") or ("vote" in whole and whole["promise"] != "0"))
     by_kind = row["form"] == "quota_list" and any("other" in one for one in row["value"]["quotas"])
-    assert valid == (1 if last or by_kind else 0)
+    is_cut = row["form"] == "index_scan_request" and "cut" in row["value"]
+    assert valid == (1 if last or by_kind or is_cut else 0)
     with pytest.raises(Refused):
         aspen_protocol.decode(row["form"], data + b"\0")
 
