@@ -1,7 +1,7 @@
 // A timer closes a duplex call, and another returns from a stream, while a loop is reading them.
 // 0.3: ended ended
 // 0.4: CANCELLED CANCELLED
-// warns: closed the stream
+// warns: closed its stream
 const { setTimeout: sleep } = require('node:timers/promises');
 const aspen = require('aspen');
 
