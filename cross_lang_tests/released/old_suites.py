@@ -182,6 +182,8 @@ class CppSuite(Suite):
         language = ["clang-19"] if source.suffix == ".c" else ["clang++-19", standard]
         link = [f"-L{LIBRARIES}", f"-Wl,-rpath,{LIBRARIES}", "-laspen", "-pthread", "-rdynamic", "-fuse-ld=lld"]
         gtest = [] if source.suffix == ".c" else ["-lgtest_main", "-lgmock", "-lgtest"]
+        if source.name.endswith("_test.cc"):  # the release's build precompiles that header
+            gtest += ["-include", "gmock/gmock.h"]
         return [*language, "-I.", f"-I{TODAY}/capi/include", "-o", program, source, *link, *gtest]
 
     def run(self, file: Path, log: Path, release: str) -> Results:
