@@ -72,6 +72,7 @@ struct KindOptions {
   crypto::AllowList grant = {};
   DurationNs event_timeout = 0;  // an event that takes longer crashes its daemon; 0: no limit
   bool is_signed = false;
+  std::vector<uint32_t> compatible = {};  // versions whose events it may replay, and snapshots restore
 };
 
 struct Work {
