@@ -122,6 +122,12 @@ func (in *apiInputs) bytesList(name string, items [][]byte) *C.aspen_bytes_t {
 	return &list[0]
 }
 
+func (in *apiInputs) u32List(items []uint32) *C.uint32_t {
+	list := apiArray[uint32](in, len(items)+1)
+	copy(list, items)
+	return (*C.uint32_t)(&list[0])
+}
+
 // run starts an operation and waits for it. One without error is the caller's to free.
 func (in *apiInputs) run(ctx context.Context, node *Node,
 	begin func(*C.aspen_cq_t, C.uint64_t, **C.aspen_op_t) C.int32_t) (*operation, error) {

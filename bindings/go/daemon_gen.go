@@ -322,7 +322,7 @@ func (h *apiDaemonHost) close() {
 func (h *apiDaemonHost) free() { C.aspen_daemon_host_free(h.pointer) }
 
 // apiDaemonRegister makes this node a host of the daemon kind `kind`.
-func apiDaemonRegister(ctx context.Context, node *Node, kind string, streamRestore bool, version uint32, names []string, eventTimeout time.Duration, isSigned bool) (result *apiDaemonHost, err error) {
+func apiDaemonRegister(ctx context.Context, node *Node, kind string, streamRestore bool, version uint32, names []string, eventTimeout time.Duration, isSigned bool, compatible []uint32) (result *apiDaemonHost, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -331,12 +331,14 @@ func apiDaemonRegister(ctx context.Context, node *Node, kind string, streamResto
 	cNames := in.textList("names", names)
 	cEventTimeoutNs := C.int64_t(eventTimeout)
 	cIsSigned := apiFlag(isSigned)
+	cCompatible := in.u32List(compatible)
 	options := C.aspen_daemon_register_options_t{struct_size: C.sizeof_aspen_daemon_register_options_t, timeout_ns: timeout(ctx)}
 	options.stream_restore = cStreamRestore
 	options.version = cVersion
 	options.names, options.names_count = cNames, C.size_t(len(names))
 	options.event_timeout_ns = cEventTimeoutNs
 	options.is_signed = cIsSigned
+	options.compatible, options.compatible_count = cCompatible, C.size_t(len(compatible))
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_register(node.pointer, cKind, &options, queue, tag, op)
 	})
@@ -391,8 +393,8 @@ func apiDaemonHostFail(handle *apiDaemonHost, work uint64, message string) error
 }
 
 // apiDaemonHostEmit adds an effect to an event, before its answer. Effects take place once, however often
-// the event is replayed, and not at all if it fails. An invalid effect fails the event. Does not wait,
-// and ignores a request that has ended.
+// the event is replayed, and not at all if it fails. An invalid effect fails the event. A negative delay
+// counts as 0. Does not wait, and ignores a request that has ended.
 func apiDaemonHostEmit(handle *apiDaemonHost, work uint64, effect int32, name string, data []byte, delay time.Duration, period time.Duration) error {
 	var in apiInputs
 	defer in.release(handle)

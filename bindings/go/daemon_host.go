@@ -77,7 +77,7 @@ func (d *Daemons) RegisterWith(ctx context.Context, kind string, o RegisterOptio
 	if create == nil {
 		return nil, localError(ErrInvalidArgument, "Register needs a function that creates the daemon")
 	}
-	handle, err := apiDaemonRegister(ctx, d.node, kind, true, o.Version, o.Names, d.eventTimeout, d.signed)
+	handle, err := apiDaemonRegister(ctx, d.node, kind, true, o.Version, o.Names, d.eventTimeout, d.signed, nil)
 	if err != nil {
 		return nil, err
 	}

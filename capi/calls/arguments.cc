@@ -147,6 +147,11 @@ std::vector<Bytes> Arguments::bytes_list(const char* name, const aspen_bytes_t* 
   return list;
 }
 
+std::vector<uint32_t> Arguments::u32_list(const char* name, const uint32_t* items, size_t count) {
+  if (!check_list(name, items, count)) return {};
+  return {items, items + count};
+}
+
 module::Headers Arguments::headers(const char* name, const aspen_header_t* items, size_t count) {
   module::Headers list;
   if (!check_list(name, items, count)) return list;

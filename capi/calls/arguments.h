@@ -44,6 +44,7 @@ class Arguments {
   std::vector<std::string> text_list(const char* name, const char* const* items, size_t count);
   std::vector<Bytes> bytes_list(const char* name, const aspen_bytes_t* items, size_t count,
                                 size_t size_max = kArgumentBytesMax);
+  std::vector<uint32_t> u32_list(const char* name, const uint32_t* items, size_t count);
   module::Headers headers(const char* name, const aspen_header_t* items, size_t count);
   int64_t duration(const char* name, int64_t value_ns);
   template <typename Enum>

@@ -252,15 +252,17 @@ int32_t aspen_daemon_register(aspen_node_t* node, const char* kind,
   capi::ModuleCall in({.name = "daemon_register"}, node, queue, tag, op);
   const auto given = in.options(options);
   in.about({kind});
-  return in.submit(&aspen::daemon::Daemons::register_host,
-                   std::tuple{in.text("kind", kind),
-                              aspen::daemon::KindOptions{
-                                  .stream_restore = given.stream_restore != 0,
-                                  .version = given.version,
-                                  .names = in.text_list("names", given.names, given.names_count),
-                                  .event_timeout = in.duration("event_timeout_ns", given.event_timeout_ns),
-                                  .is_signed = given.is_signed != 0}},
-                   &kDaemonHostKind);
+  return in.submit(
+      &aspen::daemon::Daemons::register_host,
+      std::tuple{in.text("kind", kind),
+                 aspen::daemon::KindOptions{
+                     .stream_restore = given.stream_restore != 0,
+                     .version = given.version,
+                     .names = in.text_list("names", given.names, given.names_count),
+                     .event_timeout = in.duration("event_timeout_ns", given.event_timeout_ns),
+                     .is_signed = given.is_signed != 0,
+                     .compatible = in.u32_list("compatible", given.compatible, given.compatible_count)}},
+      &kDaemonHostKind);
 }
 
 int32_t aspen_daemon_host_next(aspen_daemon_host_t* daemon_host, const aspen_daemon_options_t* options,
@@ -292,8 +294,8 @@ int32_t aspen_daemon_host_emit(aspen_daemon_host_t* daemon_host, uint64_t work, 
                  std::tuple{in.handle_id(), work,
                             in.enumerator("effect", effect, aspen::daemon::EffectKind::publish,
                                           aspen::daemon::EffectKind::exit),
-                            in.text("name", name), in.bytes("data", data, data_size),
-                            in.duration("delay_ns", delay_ns), in.duration("period_ns", period_ns)});
+                            in.text("name", name), in.bytes("data", data, data_size), delay_ns,
+                            in.duration("period_ns", period_ns)});
 }
 
 int32_t aspen_daemon_host_write(aspen_daemon_host_t* daemon_host, uint64_t work, const void* part,

@@ -70,7 +70,7 @@ ASPEN_API const char* aspen_version(void);
 /* Grows when functions or trailing struct fields are added; never shrinks within a major version. */
 ASPEN_API uint32_t aspen_abi_version(void);
 /* That of this header. */
-enum { ASPEN_ABI_VERSION = 17 };
+enum { ASPEN_ABI_VERSION = 18 };
 
 /* ---- errors ----------------------------------------------------------------------------------------- */
 
@@ -2997,8 +2997,10 @@ typedef struct aspen_daemon_register_options {
   uint32_t version;         /* of the kind's code; with 0, a replay is checked only for raising */
   const char* const* names; /* hosts only daemons whose names have one of these prefixes; empty: any */
   size_t names_count;
-  int64_t event_timeout_ns; /* an event that takes longer is quarantined; 0: no limit */
-  uint8_t is_signed;        /* its daemons get identities and sign their outputs */
+  int64_t event_timeout_ns;   /* an event that takes longer is quarantined; 0: no limit */
+  uint8_t is_signed;          /* its daemons get identities and sign their outputs */
+  const uint32_t* compatible; /* versions whose events it may replay and snapshots restore; up to 64 */
+  size_t compatible_count;
 } aspen_daemon_register_options_t;
 ASPEN_API void aspen_daemon_register_options_init(aspen_daemon_register_options_t* options,
                                                   size_t struct_size);
@@ -3032,8 +3034,8 @@ ASPEN_API int32_t aspen_daemon_host_fail(aspen_daemon_host_t* daemon_host, uint6
                                          const char* message);
 
 /* Adds an effect to an event, before its answer. Effects take place once, however often the event is
- * replayed, and not at all if it fails. An invalid effect fails the event. Does not wait, and ignores a
- * request that has ended. `effect`: ASPEN_EFFECT_*. */
+ * replayed, and not at all if it fails. An invalid effect fails the event. A negative delay counts as 0.
+ * Does not wait, and ignores a request that has ended. `effect`: ASPEN_EFFECT_*. */
 ASPEN_API int32_t aspen_daemon_host_emit(aspen_daemon_host_t* daemon_host, uint64_t work, int32_t effect,
                                          const char* name, const void* data, size_t data_size,
                                          int64_t delay_ns, int64_t period_ns);

@@ -13,6 +13,7 @@ TYPES = {
     "bytes": "const void*",
     "text_list": "const char* const*",
     "bytes_list": "const aspen_bytes_t*",
+    "u32_list": "const uint32_t*",
     "header_list": "const aspen_header_t*",
     "bool": "uint8_t",
     "u32": "uint32_t",

@@ -11,7 +11,7 @@ from .output import NOTICE, clang_format, commas, pascal
 def copy_input(field: Field, prefix: str) -> str:
     """Checks and copies a C value with the method of capi::Arguments that is named after its type."""
     values = field.c_names(prefix)
-    if field.type in ("u32", "u64", "i64"):
+    if field.type in ("u32", "u64", "i64", "signed_duration"):
         return values[0]
     if field.type == "bool":
         return f"{values[0]} != 0"

@@ -14,6 +14,7 @@ TYPES = {
     "bytes": "std::string",
     "text_list": "Strings",
     "bytes_list": "Strings",
+    "u32_list": "std::vector<uint32_t>",
     "header_list": "Headers",
     "bool": "bool",
     "u32": "uint32_t",
@@ -42,6 +43,8 @@ def type_of(field: Field) -> str:
 
 def to_c(field: Field, value: str, text: str = "text") -> list[str]:
     """The C expressions of a value, in the order of Field.c_names."""
+    if field.form == "u32_list":
+        return [f"{value}.data()", f"{value}.size()"]
     if field.form.endswith("_list"):
         return [f"in.{field.form}({value})", f"{value}.size()"]
     return {

@@ -93,7 +93,7 @@ def parse_fields(module: model.Module, table: Table, key: str, types: set[str]) 
     fields = []
     for name, row in table.rows(key, "type doc limit only alias public_doc view nullable choices internal"):
         kind = row.choice("type", types | enums.keys())
-        if (kind == "duration") != name.endswith("_ns"):
+        if (model.FORMS.get(kind) == "duration") != name.endswith("_ns"):
             row.fail("the names of durations, and no others, end in _ns")
         if "limit" in row.data and not kind.startswith("bytes"):
             row.fail("only bytes take a 'limit'")

@@ -13,6 +13,7 @@ TYPES = {
     "bytes": ("[]byte", "lend({0})", "apiBytes"),
     "text_list": ("[]string", 'in.textList("{0}", {0})', "apiStrings"),
     "bytes_list": ("[][]byte", 'in.bytesList("{0}", {0})', ""),
+    "u32_list": ("[]uint32", "in.u32List({0})", ""),
     "header_list": ("map[string]string", 'in.headers("{0}", {0})', "apiHeaders"),
     "bool": ("bool", "apiFlag({0})", "apiBool"),
     "u32": ("uint32", "C.uint32_t({0})", "uint32"),

@@ -14,15 +14,17 @@ FORMS = {
     "text_list": "text_list",
     "node_list": "text_list",
     "bytes_list": "bytes_list",
+    "u32_list": "u32_list",
     "headers": "header_list",
     "bool": "bool",
     "u32": "u32",
     "u64": "u64",
     "i64": "i64",
     "duration": "duration",
+    "signed_duration": "duration",  # C passes a negative one on, instead of refusing it
 }
 INPUT_TYPES = FORMS.keys() - {"node_list"}
-OUTPUT_TYPES = FORMS.keys() - {"path", "required_node", "error_text", "bytes_as_list", "bytes_list"}
+OUTPUT_TYPES = FORMS.keys() - {"path", "required_node", "error_text", "bytes_as_list", "bytes_list", "u32_list"}
 
 BINDINGS = ("python", "node", "go")
 

@@ -17,6 +17,7 @@ TYPES = {
     "bytes": ("bytes", "Uint8Array"),
     "text_list": ("text_list", "readonly string[]"),
     "bytes_list": ("bytes_list", "readonly Uint8Array[]"),
+    "u32_list": ("u32_list", "readonly number[]"),
     "header_list": ("headers", "readonly string[]"),  # names and values, alternating
     "bool": ("flag", "boolean"),
     "u32": ("number<uint32_t>", "number"),

@@ -16,6 +16,7 @@ TYPES = {
     "bytes": ("const py::bytes&", "std::string_view({0})", "bytes"),
     "text_list": ("const std::vector<py::str>&", 'c_text_list("{0}", {0})', "list[str]"),
     "bytes_list": ("const std::vector<py::bytes>&", "c_bytes_list({0})", "list[bytes]"),
+    "u32_list": ("const std::vector<uint32_t>&", "std::span({0})", "list[int]"),
     "header_list": ("const py::dict&", 'c_header_list("{0}", {0})', "dict[str, str]"),
     "bool": ("bool", "static_cast<uint8_t>({0})", "bool"),
     "u32": ("uint32_t", "{0}", "int"),

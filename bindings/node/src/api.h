@@ -30,10 +30,7 @@ class Inputs {
   }
   template <typename T>
   T number(const char* name) {
-    const Napi::Value value = next();
-    const double number = value.IsNumber() ? value.As<Napi::Number>().DoubleValue() : -1;
-    const bool fits = number >= 0 && number < static_cast<double>(std::numeric_limits<T>::max()) + 1;
-    return check(fits, name, "a number that is neither negative nor too large") ? static_cast<T>(number) : 0;
+    return to_number<T>(name, next());
   }
   uint64_t bigint(const char* name) {
     const Napi::Value value = next();
@@ -58,6 +55,7 @@ class Inputs {
   }
   std::vector<const char*> text_list(const char* name) { return list(name, &Inputs::to_text); }
   std::vector<aspen_bytes_t> bytes_list(const char* name) { return list(name, &Inputs::to_bytes); }
+  std::vector<uint32_t> u32_list(const char* name) { return list(name, &Inputs::to_number<uint32_t>); }
   std::vector<aspen_header_t> headers(const char* name) {
     const std::vector<const char*> flat = text_list(name);
     std::vector<aspen_header_t> pairs;
@@ -74,6 +72,12 @@ class Inputs {
   bool check(bool ok, const char* name, const char* expected) {
     if (!ok && valid()) error_ = std::string(name) + " must be " + expected;
     return ok;
+  }
+  template <typename T>
+  T to_number(const char* name, Napi::Value value) {
+    const double number = value.IsNumber() ? value.As<Napi::Number>().DoubleValue() : -1;
+    const bool fits = number >= 0 && number < static_cast<double>(std::numeric_limits<T>::max()) + 1;
+    return check(fits, name, "a number that is neither negative nor too large") ? static_cast<T>(number) : 0;
   }
   const char* to_text(const char* name, Napi::Value value) {
     const std::string& text = texts_.emplace_front(get_text(value).value_or(""));

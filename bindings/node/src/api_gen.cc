@@ -1953,6 +1953,7 @@ Napi::Value daemon_register(Info info) {
   const auto c_names = in.text_list("names");
   const auto c_event_timeout_ns = in.number<int64_t>("eventTimeoutNs");
   const auto c_is_signed = in.flag("isSigned");
+  const auto c_compatible = in.u32_list("compatible");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_register_options_t options;
   aspen_daemon_register_options_init(&options, sizeof options);
@@ -1963,6 +1964,8 @@ Napi::Value daemon_register(Info info) {
   options.names_count = c_names.size();
   options.event_timeout_ns = c_event_timeout_ns;
   options.is_signed = c_is_signed;
+  options.compatible = c_compatible.data();
+  options.compatible_count = c_compatible.size();
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_register(node, c_kind, &options, queue, tag, op);
   };

@@ -1217,7 +1217,7 @@ def read_signed_link_list(op: Op, /) -> list[tuple[str, int, int, str, str, str,
     forked_from, forked_at)"""
 
 def daemon_register(
-    node: Node, kind: str, stream_restore: bool, version: int, names: list[str], event_timeout_ns: int, is_signed: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, stream_restore: bool, version: int, names: list[str], event_timeout_ns: int, is_signed: bool, compatible: list[int], timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Makes this node a host of the daemon kind `kind`. Result: take_daemon_host."""
 
@@ -1242,8 +1242,8 @@ def daemon_host_emit(
     daemon_host: DaemonHost, work: int, effect: int, name: str, data: bytes, delay_ns: int, period_ns: int, /
 ) -> int:
     """Adds an effect to an event, before its answer. Effects take place once, however often the event is
-    replayed, and not at all if it fails. An invalid effect fails the event. Does not wait, and ignores a
-    request that has ended."""
+    replayed, and not at all if it fails. An invalid effect fails the event. A negative delay counts as 0.
+    Does not wait, and ignores a request that has ended."""
 
 def daemon_host_write(
     daemon_host: DaemonHost, work: int, part: bytes, timeout_ns: int, queue: Queue | None, tag: int, /

@@ -5,6 +5,7 @@
 #include <pybind11/stl.h>
 
 #include <cstring>
+#include <span>
 #include <string_view>
 #include <vector>
 

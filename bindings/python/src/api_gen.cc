@@ -1489,13 +1489,14 @@ py::tuple signed_link_tuple(const aspen_signed_link_t& from) {
 
 Op daemon_register(Node& node, const py::str& kind, bool stream_restore, uint32_t version,
                    const std::vector<py::str>& names, int64_t event_timeout_ns, bool is_signed,
-                   int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                   const std::vector<uint32_t>& compatible, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_stream_restore = static_cast<uint8_t>(stream_restore);
   const auto c_version = version;
   const auto c_names = c_text_list("names", names);
   const auto c_event_timeout_ns = event_timeout_ns;
   const auto c_is_signed = static_cast<uint8_t>(is_signed);
+  const auto c_compatible = std::span(compatible);
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_register_options_t options;
   aspen_daemon_register_options_init(&options, sizeof options);
@@ -1506,6 +1507,8 @@ Op daemon_register(Node& node, const py::str& kind, bool stream_restore, uint32_
   options.names_count = c_names.size();
   options.event_timeout_ns = c_event_timeout_ns;
   options.is_signed = c_is_signed;
+  options.compatible = c_compatible.data();
+  options.compatible_count = c_compatible.size();
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_register(node.handle(), c_kind, &options, queue_of({queue, tag}), tag, &op);

@@ -67,6 +67,25 @@ def test_timers_fire_until_cancelled_and_a_failed_event_sets_none(node):
         fired[0].publish("late")
 
 
+def test_a_timer_whose_time_has_passed_fires_at_once(node):
+    fired = set()
+
+    class Late(Counter):
+        def process(self, event):
+            if event.kind == "timer":
+                fired.add(event.source)
+            else:
+                event.set_timer(event.data.decode(), float(event.data))
+
+    node.daemons.register("late", Late)
+    late = node.daemons.spawn("late", "l")
+    late.call("-5")
+    late.call("-inf")
+    wait_until(lambda: fired == {"-5", "-inf"})
+    with pytest.raises(aspen.RemoteError, match="delay is nan; it must be a number"):
+        late.call("nan")
+
+
 def test_a_state_streams_in_and_out(node):
     class Pickled(aspen.Daemon):
         def process(self, event):

@@ -19,7 +19,7 @@ class Event : public DaemonWork, public Cancellable {
   void send(std::string_view daemon, std::string_view message) const {
     emit_effect(Effect::kSend, daemon, message);
   }
-  // Delivers `message` after `delay`, and then every `period` unless that is 0.
+  // Delivers `message` after `delay`, and then every `period` unless that is 0. A negative delay counts as 0.
   void set_timer(std::string_view timer, Duration delay, std::string_view message = {},
                  Duration period = {}) const {
     host_.emit_effect(id, Effect::kSetTimer, timer, message, delay, period);

@@ -1683,6 +1683,7 @@ struct DaemonRegisterOptions {
   Strings names{};           // hosts only daemons whose names have one of these prefixes; empty: any
   Duration event_timeout{};  // an event that takes longer is quarantined; 0: no limit
   bool is_signed{};          // its daemons get identities and sign their outputs
+  std::vector<uint32_t> compatible{};  // versions whose events it may replay and snapshots restore; up to 64
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<DaemonRegisterOptions> = true;
@@ -1699,6 +1700,8 @@ inline aspen_daemon_register_options_t daemon_register_options(Arguments& in,
   c.names_count = options.names.size();
   c.event_timeout_ns = options.event_timeout.count();
   c.is_signed = options.is_signed;
+  c.compatible = options.compatible.data();
+  c.compatible_count = options.compatible.size();
   return c;
 }
 }  // namespace detail
@@ -5371,8 +5374,8 @@ class DaemonHost : public detail::Handle<aspen_daemon_host_t, aspen_daemon_host_
 #undef emit
 
   // Adds an effect to an event, before its answer. Effects take place once, however often the event is
-  // replayed, and not at all if it fails. An invalid effect fails the event. Does not wait, and ignores a
-  // request that has ended.
+  // replayed, and not at all if it fails. An invalid effect fails the event. A negative delay counts as 0.
+  // Does not wait, and ignores a request that has ended.
   void emit(uint64_t work, Effect effect, std::string_view name, std::string_view data, Duration delay,
             Duration period) const {
     detail::Arguments in;

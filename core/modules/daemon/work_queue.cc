@@ -22,7 +22,7 @@ Result<> check_effect(const Effect& effect) {
   if (effect.data.size() > bytes_max)
     return fail(Code::LIMIT_EXCEEDED, "the data for {:?} is {} bytes; at most {}", effect.name,
                 effect.data.size(), bytes_max);
-  if (effect.delay < 0 || std::max(effect.delay, effect.period) > kTimerDelayMax)
+  if (std::max(effect.delay, effect.period) > kTimerDelayMax)
     return fail(Code::INVALID_ARGUMENT, "timer {:?} must be due within 10 years", effect.name);
   if (effect.period != 0 && effect.period < kTimerPeriodMin)
     return fail(Code::INVALID_ARGUMENT, "the period of timer {:?} must be at least {} ms", effect.name,
@@ -124,6 +124,7 @@ void WorkQueue::list_handlers(module::Activities& into) const {
 void WorkQueue::emit(uint64_t work, Effect effect) {
   Open* open = unanswered(work, WorkKind::process);
   if (open == nullptr || !open->effects_valid) return;
+  effect.delay = std::max<DurationNs>(effect.delay, 0);  // a time that has passed is due now
   open->effects_valid = check_effect(effect);
   open->effect_bytes += effect.data.size();
   if (open->effects.size() >= kEffectsMax || open->effect_bytes > kEffectsBytesMax) {

@@ -264,7 +264,7 @@ class Daemons extends Supervising {
       knownOptions(options, 'version', 'names', 'eventTimeoutMs', 'signed');
     const handle = await invoke(
       api.daemonRegister, this.#owner.handle, call, text(kind, 'kind'), true, kindVersion(version), prefixList(names),
-      nanoseconds(eventTimeoutMs, 'eventTimeoutMs'), Boolean(signed),
+      nanoseconds(eventTimeoutMs, 'eventTimeoutMs'), Boolean(signed), [],
     );
     this.#owner.hostsDaemons = true;
     return new DaemonHost(this.#owner, handle, kind, Class);

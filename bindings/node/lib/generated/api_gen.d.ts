@@ -1228,7 +1228,7 @@ export interface SignedLink {
 
 /** Makes this node a host of the daemon kind `kind`. */
 export function daemonRegister(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, streamRestore: boolean, version: number, names: readonly string[], eventTimeoutNs: number, isSigned: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, streamRestore: boolean, version: number, names: readonly string[], eventTimeoutNs: number, isSigned: boolean, compatible: readonly number[],
 ): Promise<DaemonHostHandle>;
 
 /** Waits for work. Run the items of one instance one at a time, in order; instances are independent. An
@@ -1249,8 +1249,8 @@ export function daemonHostFail(
 ): number;
 
 /** Adds an effect to an event, before its answer. Effects take place once, however often the event is
- * replayed, and not at all if it fails. An invalid effect fails the event. Does not wait, and ignores a
- * request that has ended. */
+ * replayed, and not at all if it fails. An invalid effect fails the event. A negative delay counts as 0.
+ * Does not wait, and ignores a request that has ended. */
 export function daemonHostEmit(
   daemonHost: DaemonHostHandle, work: bigint, effect: number, name: string, data: Uint8Array, delayNs: number, periodNs: number,
 ): number;

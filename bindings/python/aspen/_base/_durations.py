@@ -44,4 +44,6 @@ def to_wait_ns(duration: Duration | None, what: str) -> int:
 def to_delay_ns(duration: Duration, what: str) -> int:
     """A time in the past is due now."""
     seconds = to_seconds(duration, what)
+    if seconds != seconds:
+        raise InvalidArgument(f"{what} is nan; it must be a number of seconds")
     return 0 if seconds <= 0 else to_nanoseconds(seconds, what)

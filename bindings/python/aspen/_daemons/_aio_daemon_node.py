@@ -120,13 +120,14 @@ class Daemons(Namespace, Supervising):
         factory: Factory,
         *,
         version: int = 0,
+        compatible: Iterable[int] = (),
         names: Iterable[str] = (),
         event_timeout: Duration | None = None,
         signed: bool = False,
         timeout: Duration | None = None,
     ) -> Registration:
         """As `aspen.Daemons.register`. `async def` methods run on this event loop, plain ones on threads."""
-        options = (version, names, event_timeout, signed)
+        options = (version, compatible, names, event_timeout, signed)
         call = _daemon_host.register(self._node, kind, factory, *options, handler_loop(), timeout)
         return Registration(await run(call))
 

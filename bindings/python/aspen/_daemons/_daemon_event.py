@@ -11,7 +11,7 @@ from typing import Any
 from .. import _native
 from .._base._arguments import to_name
 from .._base._calls import Call, _nothing
-from .._base._durations import Duration, to_nanoseconds
+from .._base._durations import Duration, to_delay_ns, to_nanoseconds
 from .._base._keys import to_bytes
 from .._base._run import run
 from .._base._types import Bytes
@@ -96,8 +96,11 @@ class DaemonEvent:
         self._emit(_native.EFFECT_SEND, to_name(daemon, "daemon name"), data)
 
     def set_timer(self, name: str, delay: Duration, data: Bytes = b"", *, every: Duration | None = None) -> None:
-        """Sets or replaces a timer. It is due `delay` seconds after this event's `time`, and then `every` seconds."""
-        times = to_nanoseconds(delay or None, "delay"), to_nanoseconds(every, "every")
+        """Sets or replaces a timer. It is due `delay` seconds after this event's `time`, and then `every` seconds.
+
+        A negative delay counts as 0.
+        """
+        times = to_delay_ns(delay or 0, "delay"), to_nanoseconds(every, "every")
         self._emit(_native.EFFECT_SET_TIMER, to_name(name, "timer name"), data, *times)
 
     def cancel_timer(self, name: str) -> None:

@@ -342,6 +342,7 @@ def register(
     kind: str,
     factory: Factory,
     version: int,
+    compatible: Iterable[int],
     names: Iterable[str],
     event_timeout: Duration | None,
     signed: bool,
@@ -354,7 +355,10 @@ def register(
     if isinstance(factory, type):
         _check_methods(factory, factory.__name__)
     arguments = to_name(kind, "kind"), True, to_integer(version, "version", low=0), to_prefixes(names)
-    options = to_nanoseconds(event_timeout, "event_timeout"), bool(signed), to_nanoseconds(timeout)
+    if isinstance(compatible, (str, bytes)) or not isinstance(compatible, Iterable):
+        raise TypeError(f"compatible is {type(compatible).__name__}; it must be a list of versions")
+    versions = [to_integer(each, "a version in compatible", low=0) for each in compatible]
+    options = to_nanoseconds(event_timeout, "event_timeout"), bool(signed), versions, to_nanoseconds(timeout)
     call = Call(
         partial(_native.daemon_register, node._native, *arguments, *options),
         lambda op: Host(node, kind, _native.take_daemon_host(op), factory, loop),

@@ -128,6 +128,7 @@ class Daemons(Namespace, Supervising):
         factory: Factory,
         *,
         version: int = 0,
+        compatible: Iterable[int] = (),
         names: Iterable[str] = (),
         event_timeout: Duration | None = None,
         signed: bool = False,
@@ -139,6 +140,8 @@ class Daemons(Namespace, Supervising):
         Raise `version` whenever the code changes: a daemon then stops as "diverged" if a replay differs from the first
         run in a reply or an output. With version 0 it stops only if one of them raises and the other does not.
 
+        `compatible` lists up to 64 other versions whose events this code may replay, and snapshots it may restore.
+
         With `names`, it hosts only the daemons whose names start with one of those prefixes.
 
         An event that takes longer than `event_timeout` seconds is quarantined, and its daemon restarts without it.
@@ -147,7 +150,7 @@ class Daemons(Namespace, Supervising):
 
         Up to 1,024 daemons of a kind run at once, on threads. Errors: AlreadyExists, TypeError (a missing method).
         """
-        options = version, names, event_timeout, signed
+        options = version, compatible, names, event_timeout, signed
         call = _daemon_host.register(self._node, kind, factory, *options, handler_loop(), timeout)
         return Registration(run(call))
 
