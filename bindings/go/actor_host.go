@@ -117,14 +117,7 @@ func (a *App) Actor(kind string, create func() any, options ...ActorOptions) {
 		if err != nil {
 			return startedHandler{}, err
 		}
-		return startedHandler{done: host.done, drain: func(grace context.Context) error {
-			host.Close()
-			select {
-			case <-host.done:
-			case <-grace.Done():
-			}
-			return nil
-		}}, nil
+		return hosting(host.Close, host.done), nil
 	}, "actor")
 }
 

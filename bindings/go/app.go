@@ -28,7 +28,7 @@ const defaultGrace = 25 * time.Second // Kubernetes kills a process after 30
 type App struct {
 	Grace        time.Duration // the time that running work has after a stop; 0: 25 s; negative: none
 	Interceptors []Interceptor // installed on the node at the start
-	Store        string        // the named store of its jobs, workflows and consumers; empty: $ASPEN_STORE, or the default one
+	Store        string        // the named store of its jobs, workflows, consumers and daemons; empty: $ASPEN_STORE, or the default one
 	// Defaults is the release that the program was written for, such as "0.4". It applies to the app's handlers, and to
 	// a node that the app opens. Empty: the node's. With "0.2" the app ignores $ASPEN_STORE.
 	Defaults string

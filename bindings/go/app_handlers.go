@@ -36,6 +36,17 @@ func working(worker *Worker, err error) (startedHandler, error) {
 	}}, nil
 }
 
+func hosting(closeHost func(), done <-chan struct{}) startedHandler {
+	return startedHandler{done: done, drain: func(grace context.Context) error {
+		closeHost()
+		select {
+		case <-done:
+		case <-grace.Done():
+		}
+		return nil
+	}}
+}
+
 func serving(name string, methods Methods, options ServeOptions) startHandler {
 	limit := options.Grace
 	if limit == 0 {

@@ -45,6 +45,7 @@ type DaemonHost struct {
 	kind   string
 	handle *apiDaemonHost
 	create func() Daemon
+	done   chan struct{} // closed when its daemons have left
 }
 
 // Register hosts kind until the registration or the node is closed; ctx applies only to announcing it. The function
@@ -81,10 +82,32 @@ func (d *Daemons) RegisterWith(ctx context.Context, kind string, o RegisterOptio
 	if err != nil {
 		return nil, err
 	}
-	host := &DaemonHost{kind: kind, handle: handle, create: create}
+	host := &DaemonHost{kind: kind, handle: handle, create: create, done: make(chan struct{})}
 	d.node.hostsDaemons.Store(true)
 	go host.serve()
 	return host, nil
+}
+
+// DaemonOptions are optional in App.Daemon.
+type DaemonOptions struct {
+	Version      uint32        // as in Daemons.RegisterVersion
+	Names        []string      // as in RegisterOptions
+	EventTimeout time.Duration // as in Daemons.WithEventTimeout; 0: no limit
+	Signed       bool          // its daemons get identities and sign their outputs
+}
+
+// Daemon declares a kind of daemons as in Daemons.Register. A stop saves the daemons and moves them to other hosts.
+func (a *App) Daemon(kind string, create func() Daemon, options ...DaemonOptions) {
+	o := lastOrZero(options)
+	a.declare("daemon", kind, create == nil, func(ctx context.Context, _ *Node) (startedHandler, error) {
+		daemons := a.OwnStore().Daemons().WithEventTimeout(o.EventTimeout)
+		daemons.signed = o.Signed
+		host, err := daemons.RegisterWith(ctx, kind, RegisterOptions{Version: o.Version, Names: o.Names}, create)
+		if err != nil {
+			return startedHandler{}, err
+		}
+		return hosting(host.Close, host.done), nil
+	}, "daemon")
 }
 
 // Kind is the registered kind.
@@ -94,6 +117,7 @@ func (h *DaemonHost) Kind() string { return h.kind }
 func (h *DaemonHost) Close() { h.handle.close() }
 
 func (h *DaemonHost) serve() {
+	defer close(h.done)
 	ctx, cancelAll := context.WithCancel(context.WithValue(context.Background(), inDaemonKey{}, true))
 	defer cancelAll()
 	defer h.Close()

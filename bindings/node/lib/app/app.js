@@ -96,6 +96,11 @@ class App {
     this.#declare('actor', kind, Class, ['actor'], handlers.actor(kind, Class, chosen, !!this.#inheritLifetime));
   }
 
+  /** @type {aspen.App['daemon']} */
+  daemon(kind, Class, options) {
+    this.#declare('daemon', kind, Class, ['daemon'], handlers.daemon(kind, Class, { ...options }));
+  }
+
   /** @type {aspen.App['subscriber']} */
   subscriber(pattern, handler, options) {
     const start = handlers.subscriber(pattern, /** @type {Function} */ (handler), { ...options }, this.#release);

@@ -61,18 +61,25 @@ const workflow = (kind, handler, options) => async (_, store) => working(await s
 const consumer = (queue, handler, options) => async (node, store) => working(
   await store.queue(queue).work(handler, withRetries(options, node)));
 
+/** @type {(host: { closed: Promise<unknown>, close: () => void }) => Started} */
+const hosting = (host) => ({
+  ended: host.closed,
+  drain(graceMs) {
+    host.close();
+    return within(graceMs, host.closed);
+  },
+});
+
 /** @type {(kind: string, Class: aspen.ActorClass, options: aspen.ActorOptions, inherits: boolean) => Start} */
 const actor = (kind, Class, options, inherits) => async (node, store) => {
   const host = await store.actors.register(kind, Class, withRetries(options, node));
   if (inherits) inheriting.add(host);
-  return {
-    ended: host.closed,
-    drain(graceMs) {
-      host.close();
-      return within(graceMs, host.closed);
-    },
-  };
+  return hosting(host);
 };
+
+/** @type {(kind: string, Class: new () => aspen.CompleteDaemon, options: aspen.RegisterOptions) => Start} */
+const daemon = (kind, Class, options) => async (_, store) => hosting(
+  /** @type {import('../daemons/daemon_host.js').DaemonHost} */ (await store.daemons.register(kind, Class, options)));
 
 /** @type {(pattern: string, handler: Function, options: aspen.SubscriberOptions, release?: string) => Start} */
 const subscriber = (pattern, handler, { failedMessages, ...options }, release) => async (node) => {
@@ -134,4 +141,4 @@ const subscriber = (pattern, handler, { failedMessages, ...options }, release) =
   };
 };
 
-module.exports = { actor, consumer, job, service, subscriber, within, workflow };
+module.exports = { actor, consumer, daemon, job, service, subscriber, within, workflow };

@@ -67,7 +67,8 @@ class DaemonHost {
     this.#Class = Class;
     defineRestoredVersion(Class.prototype);
     const fetch = () => invoke(api.daemonHostNext, handle, {});
-    void receive(owner, `host of ${kind}`, fetch, (work) => this.#enqueue(work)).then(() => this.#end());
+    // Not declared: an App waits for it.
+    this.closed = receive(owner, `host of ${kind}`, fetch, (work) => this.#enqueue(work)).then(() => this.#end());
   }
 
   // Work continues until the engine has moved the daemons.

@@ -1,6 +1,7 @@
 import type { Node } from '../index.js';
 import type { ActorClass, ActorOptions } from './actor.js';
 import type { Message, SubscribeOptions } from './channel.js';
+import type { CompleteDaemon, RegisterOptions } from './daemon.js';
 import type { Release } from './defaults.js';
 import type { Interceptor } from './interceptors.js';
 import type { JobHandler, JobWorkerOptions, WorkflowHandler, WorkflowOptions } from './jobs.js';
@@ -14,8 +15,8 @@ export interface AppOptions {
   /** Installed on the app's node when it starts. */
   interceptors?: readonly Interceptor[];
   /**
-   * The store of the app's jobs, workflows, consumers and actors; '' is the default store. Default: $ASPEN_STORE, which the
-   * defaults of release 0.2 ignore.
+   * The store of the app's jobs, workflows, consumers, actors and daemons; '' is the default store. Default: $ASPEN_STORE,
+   * which the defaults of release 0.2 ignore.
    */
   store?: string | undefined;
   /**
@@ -55,6 +56,8 @@ export class App {
   consumer(queue: string, handler: ConsumerHandler, options?: ConsumerOptions): void;
   /** As `Actors.register`. */
   actor(kind: string, Class: ActorClass, options?: ActorOptions): void;
+  /** As `Daemons.register`. A stop saves the daemons and moves them to other hosts. */
+  daemon(kind: string, Class: new () => CompleteDaemon, options?: RegisterOptions): void;
   /** `hook` runs before any handler starts. If it fails, so does the start, and no stop hook runs. */
   onStart(hook: () => unknown): void;
   /** `hook` runs after the handlers have stopped. The last one declared runs first. */
