@@ -101,6 +101,31 @@ async def test_its_nodes_get_the_defaults_of_the_simulation(simulation):
         assert await job.result(timeout=60) == "raised"
 
 
+async def test_an_apps_daemon_survives_a_crash(simulation):
+    tapes = aspen.App()
+
+    @tapes.daemon("tape", version=1)
+    class Tape(aspen.Daemon):
+        text = b""
+
+        async def process(self, event):
+            self.text += event.data
+            return self.text
+
+        def snapshot(self):
+            return self.text
+
+        def restore(self, state):
+            self.text = state
+
+    host = await simulation.start(tapes)
+    client = await simulation.connect()
+    tape = await client.daemons.spawn("tape", "t", wait=True)
+    await tape.call("a")
+    simulation.crash(host)
+    assert await tape.call("b", timeout=60) == b"ab"
+
+
 async def test_a_workflow_sleeps_for_30_days(simulation):
     async def month(_, flow):
         await flow.sleep(30 * DAY)

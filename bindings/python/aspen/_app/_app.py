@@ -39,7 +39,7 @@ _in_use: set[App] = set()  # that have started or connected, and have to end wit
 
 
 class App:
-    """The jobs, workflows, methods, subscribers and queue consumers of a program.
+    """The jobs, workflows, methods, subscribers, queue consumers, actors and daemons of a program.
 
         app = aspen.App()
 
@@ -48,7 +48,8 @@ class App:
 
     `python -m aspen run MODULE:app` or `start` serves them. Plain handlers run on threads, and async ones on one event
     loop. A handler's first parameter is decoded by its annotation. The decorators return the function unchanged.
-    The jobs, workflows, consumers and actors are those of `store`, or else of $ASPEN_STORE; "" is the default store.
+    The jobs, workflows, consumers, actors and daemons are those of `store`, or else of $ASPEN_STORE.
+    The name "" is the default store.
     With `inherit_lifetime`, every operation in a method, a job or an actor's method ends with that call or attempt.
     The defaults of 0.4 turn that on for methods only.
     `defaults` is the release that the program was written for, such as "0.4"; by default it is the node's.
@@ -161,6 +162,20 @@ class App:
         self._check(cls, title, title in self._handlers)
         self._handlers[title] = partial(_handlers.actor, cls, bool(self._inherit_lifetime))
         return cls
+
+    def daemon(self, kind: str, **options: Any) -> Callable[[F], F]:
+        """Declares a Daemon subclass or a factory, with the options of `Daemons.register`.
+
+        When the app stops, its daemons are saved and move to other hosts.
+        """
+        title = f"daemon {_name(kind, 'daemon')}"
+
+        def declare(factory: F) -> F:
+            self._check(factory, title, title in self._handlers)
+            self._handlers[title] = partial(_handlers.daemon, kind, factory, options)
+            return factory
+
+        return declare
 
     def on_start(self, function: F) -> F:
         """Declares `function()`, which runs on the app's event loop before any handler starts."""

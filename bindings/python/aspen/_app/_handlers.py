@@ -14,6 +14,7 @@ from typing import Any, NamedTuple, get_origin
 from .._base._callables import awaited, is_async, require_run, wraps_async
 from .._base._context import in_own_context
 from .._base._defaults import defaults_of, to_option, warn_once
+from .._base._dispatcher import AsyncServing
 from .._base._failure import FailureLog
 from .._base._pool import RETRY_SECONDS, Pool
 from .._channels._aio_pubsub import Consumer, Subscription
@@ -71,7 +72,14 @@ async def actor(cls: type, inherit_lifetime: bool, node: Views, grace: float) ->
     actors._app_release = node.release
     host = await actors._register(cls, None, retry_for=_retry_for(node))
     host._dispatcher.inherit_lifetime = inherit_lifetime
+    return _hosting(host, grace)
 
+
+async def daemon(kind: str, factory: Handler, options: Options, node: Views, grace: float) -> Started:
+    return _hosting(await node.stored.daemons.register(kind, factory, **options), grace)
+
+
+def _hosting(host: AsyncServing, grace: float) -> Started:
     async def drain() -> None:
         host.close()
         await asyncio.wait([host._fetcher], timeout=grace)

@@ -49,7 +49,7 @@ class Views(NamedTuple):
 
     @property
     def stored(self) -> Stored:
-        """The store of the app's jobs, queues and actors."""
+        """The store of the app's jobs, queues, actors and daemons."""
         return self.aio.store(self.store) if self.store else self.aio
 
 
