@@ -20,7 +20,12 @@ STORE = os.environ.get("ASPEN_TEST_STORE", "")
 
 # Parts of the ids of tests that are skipped, by reason.
 SKIPPED = {
-    "it names its stores itself": ["test_stores.py", "test_placement.py", "test_the_runner_chooses_its_store"],
+    "it names its stores itself": [
+        "test_stores.py",
+        "test_placement.py",
+        "test_the_runner_chooses_its_store",
+        "test_an_ending",
+    ],
     "it is about how a node ends, and the decoys keep theirs alive": [
         "test_a_forgotten_node",
         "test_only_the_store_of_a_node_is_kept",

@@ -81,7 +81,7 @@ def test_a_timer_whose_time_has_passed_fires_at_once(node):
     late = node.daemons.spawn("late", "l")
     late.call("-5")
     late.call("-inf")
-    wait_until(lambda: fired == {"-5", "-inf"})
+    wait_until(lambda: late.statistics().timers == 0 and fired == {"-5", "-inf"})
     with pytest.raises(aspen.RemoteError, match="delay is nan; it must be a number"):
         late.call("nan")
 

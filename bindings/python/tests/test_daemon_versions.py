@@ -32,6 +32,13 @@ def test_a_replay_that_differs_waits_for_accept(node):
     assert (account.call("10"), replaying[-1]) == (b"18", False)
 
 
+def test_compatible_takes_versions(node):
+    node.daemons.register("account", Counter, version=2, compatible=iter([0, 1, 2**32 - 1]))
+    for wrong in (1, "1", b"1", [1.0], [-1], [2**32]):
+        with pytest.raises((TypeError, aspen.InvalidArgument), match="compatible"):
+            node.daemons.register("other", Counter, version=2, compatible=wrong)
+
+
 class Fields(aspen.Daemon):
     def process(self, event):
         return json.dumps([self.restored_version, self.__dict__])

@@ -102,6 +102,9 @@ class Dispatcher(ABC):
     def _fetch_blocking(self) -> bool:
         return _run.run(self._fetch())
 
+    async def _fetch_async(self) -> bool:
+        return await _aio_run.run(self._fetch())
+
     def run(self) -> None:
         try:
             more = True
@@ -125,7 +128,7 @@ class Dispatcher(ABC):
             more = True
             while more:
                 try:
-                    more = await _aio_run.run(self._fetch())
+                    more = await self._fetch_async()
                 except Overloaded:
                     await asyncio.sleep(_POLL_SECONDS)
                 while more and self._is_starved():

@@ -16,10 +16,12 @@ from ..errors import InvalidArgument, Shutdown
 from ._defaults import defaults_of
 
 if TYPE_CHECKING:
+    from .._daemons._daemon_host import Host
     from .._tracing._interceptors import Interceptor
 
 # Long enough for a healthy node to hand leadership on and flush; a stuck one must not keep a process alive.
 _EXIT_CLOSE_NS = 10 * 10**9
+_EXIT_HAND_OVER_NS = 25 * 10**9  # Kubernetes kills a process after 30 s
 _BURST_SECONDS = 0.001
 
 _open: weakref.WeakSet[NodeBase] = weakref.WeakSet()
@@ -39,6 +41,8 @@ class NodeBase:
         self._embedded = False
         self._closes_early = False  # at exit
         self._hosts_daemons = False
+        self._daemon_stores: set[_native.Node] = set()  # in which it has registered a kind of daemon
+        self._daemon_hosts: weakref.WeakSet[Host] = weakref.WeakSet()
         self._served: set[object] = set()
         self._forks = forks[0]
         self._namespaces: dict[type, dict[str, Any]] = defaultdict(dict)  # the attributes of each
@@ -111,6 +115,7 @@ class NodeBase:
 
     def _mark_closed(self) -> None:
         self._was_closed = True
+        self._daemon_stores.clear()
         _serving.pop(id(self._served), None)
         _open.discard(self)
 
@@ -123,7 +128,7 @@ class NodeBase:
         if not self.closed and self._handle is not None:
             self._mark_closed()
             closing = self._handle.close(None, 0)
-            closing.cancel()  # skips moving daemons, whose threads have stopped
+            closing.cancel()  # skips the hand-over, which needs the program's threads
             closing.wait(_EXIT_CLOSE_NS)
 
 
@@ -150,9 +155,20 @@ def take_back(op: _native.Op) -> _calls.Call[None] | None:
     return None if node is None else _calls.close(node)
 
 
+def _hand_over(nodes: list[NodeBase]) -> None:
+    """Saves and moves the daemons of those that are open. Requires: the program's threads still run."""
+    nodes = [node for node in nodes if not node.closed]
+    for host in [host for node in nodes for host in node._daemon_hosts]:
+        host.close_if_loop_stopped()
+    stores = [store for node in nodes for store in node._daemon_stores]
+    for op in [_native.daemon_hand_over(store, _EXIT_HAND_OVER_NS, None, 0) for store in stores]:
+        op.wait(_EXIT_HAND_OVER_NS)
+
+
 def _end() -> None:
     try:
-        for node in list(_open):  # first, because a stopped thread may hold the lock of a log handler
+        _hand_over(list(_open))
+        for node in list(_open):  # now, because a stopped thread may hold the lock of a log handler
             if not node.closed:
                 _warn(node)
     finally:
@@ -162,6 +178,7 @@ def _end() -> None:
 
 
 def _close_early() -> None:
+    _hand_over([node for node in _open if node._closes_early])
     for node in list(_open):
         if node._closes_early and not node.closed:
             _warn(node)

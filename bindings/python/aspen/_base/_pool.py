@@ -46,9 +46,10 @@ class Pool:
     burst of short jobs runs on one thread instead of passing the GIL around.
     """
 
-    def __init__(self, name: str, threads_max: int) -> None:
+    def __init__(self, name: str, threads_max: int, threads_kept: int = 0) -> None:
         self._name = name
         self._threads_max = threads_max
+        self._threads_kept = threads_kept  # however long they are idle
         self._lock = threading.Lock()
         self._changed = threading.Condition(self._lock)
         self._jobs: OrderedDict[int, Callable[[], None]] = OrderedDict()
@@ -127,7 +128,7 @@ class Pool:
             notified = True
             while notified and not self._jobs and not self._closed:
                 self._idle += 1
-                notified = self._changed.wait(_IDLE_SECONDS)
+                notified = self._changed.wait(_IDLE_SECONDS) or self._threads <= self._threads_kept
                 self._idle -= 1
                 self._waking = False
             if not self._jobs:

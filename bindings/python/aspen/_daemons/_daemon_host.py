@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import io
 import os
+import sys
 import threading
 from abc import ABC, abstractmethod
 from collections import deque
@@ -26,14 +27,16 @@ from .._base._durations import Duration, to_nanoseconds
 from .._base._failure import FailureLog
 from .._base._intake import Intake
 from .._base._keys import to_bytes
+from .._base._lazy import asyncio
 from .._base._lifetime import NodeBase
 from .._base._notebook import replacing
 from .._base._pool import Pool
+from .._base._run import run
 from .._base._types import Bytes
 from .._coord._coord_calls import to_integer
 from .._tracing import _deferred
 from .._tracing._interceptors import Operation
-from ..errors import AspenError
+from ..errors import AspenError, Cancelled
 from ._daemon_event import (
     EVENT_KINDS,
     PART_BYTES,
@@ -47,6 +50,7 @@ from ._daemon_event import (
 )
 
 KIND_THREADS_MAX = 1024  # a daemon holds a thread only while it has work
+_THREADS_KEPT = int(sys.version_info[:2] == (3, 12))  # which starts no thread at exit, when snapshots need one
 _LINGER_SECONDS = 0.05  # that a worker without work waits for the next batch itself
 
 
@@ -159,15 +163,53 @@ class Host(Dispatcher):
         self._failures = FailureLog()
         self._handle = handle
         self._factory = factory
-        self._pool = Pool(f"aspen daemon {kind}", KIND_THREADS_MAX)
+        self._pool = Pool(f"aspen daemon {kind}", KIND_THREADS_MAX, _THREADS_KEPT)
         self._instances: dict[int, _Instance] = {}
         self._lock = threading.Lock()  # guards each instance's `queue` and `scheduled`
         self._next = partial(_native.daemon_host_next, handle, 0)
         self._intake = Intake(self._next) if loop is None else None
         self._lingering = threading.Lock()
+        self._fetching: _native.Op | None = None  # of the event loop, until it is dispatched
+        node._root._daemon_stores.add(node._native)
+        node._root._daemon_hosts.add(self)
 
     def _fetch(self) -> Call[bool]:
-        return Call(self._next, self._dispatch)
+        return Call(self._begin_fetch, self._dispatch)
+
+    def _begin_fetch(self, queue: _native.Queue | None, tag: int) -> _native.Op:
+        self._fetching = self._next(queue, tag)
+        return self._fetching
+
+    def _finish_fetch(self) -> None:
+        """Dispatches the batch that an interrupted fetch may have got: its daemons wait for those answers."""
+        if (op := self._fetching) is not None:
+            op.cancel()
+            op.wait(-1)
+            with suppress(Cancelled):
+                self._fetch().finish(op)
+
+    async def _fetch_async(self) -> bool:
+        """`asyncio.run` cancels this task and waits for it. So the first cancellation begins a hand-over."""
+        try:
+            return await super()._fetch_async()
+        except asyncio.CancelledError:
+            task = asyncio.current_task()
+            if self.node.closed or task is None or task.cancelling() != 1:
+                raise
+        self.close()
+        self._finish_fetch()
+        return True
+
+    def close_if_loop_stopped(self) -> None:
+        """At exit, hands the daemons over as a blocking host. Running the loop would resume the program's tasks."""
+        if self._loop is None or self._loop.is_running():
+            return
+        self._loop = None
+        self.close()
+        with suppress(AspenError):
+            self._finish_fetch()
+            while run(self._fetch()):
+                pass
 
     def _fetch_blocking(self) -> bool:
         assert self._intake is not None
@@ -175,6 +217,7 @@ class Host(Dispatcher):
 
     def _dispatch(self, op: _native.Op, kept: list[_Instance] | None = None) -> bool:
         """With `kept`, the first instance that gets work is added to it and not to the pool."""
+        self._fetching = None
         batch = [] if self.node.closed else _native.read_daemon_work_list(op)
         for work in map(_Work._make, batch):
             if work.kind == _native.WORK_KIND_DESTROY:
@@ -299,7 +342,11 @@ class Host(Dispatcher):
         if self._loop is None:
             return self._answer(instance, work, Bridge(None).resolve(result))
 
+        began = False
+
         async def answer() -> None:
+            nonlocal began
+            began = True
             self._answer(instance, work, await awaited(result))
 
         instance.task = self._start_task(answer, partial(self._fail, instance, work))
@@ -308,10 +355,13 @@ class Host(Dispatcher):
         try:
             instance.task.result()
         except (CancelledError, KeyboardInterrupt):
+            if instance.destroyed:
+                return
+            if not began:  # the loop has cancelled all its tasks, and now waits for the hand-over
+                return self._answer_from_loop(instance, work, result)
             # The event is half applied, so this state must never be used again. Another host replays the event.
-            if not instance.destroyed:
-                instance.destroyed = True
-                self.close()
+            instance.destroyed = True
+            self.close()
 
     def _answer(self, instance: _Instance, work: _Work, result: Any) -> None:
         answer = b""

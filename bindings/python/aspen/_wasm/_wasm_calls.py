@@ -143,6 +143,7 @@ class HostBase:
         self._node, self._handle = node, handle
         node._keep_serving(handle)
         node._hosts_daemons = True
+        node._root._daemon_stores.add(node._native)
 
     def _close(self) -> None:
         self._node._stop_serving(self._handle)
