@@ -317,6 +317,21 @@ TEST_F(Hpp, ADaemonKeepsItsStateAcrossVersions) {
   EXPECT_EQ(node.daemon_call("t", "x", {.timeout = 60s}).get(), "3000005 from 1");
 }
 
+TEST_F(Hpp, ATimerWhoseTimeHasPassedFiresAtOnce) {
+  struct Late : Tape {
+    std::string process(const aspen::Event& event) override {
+      if (event.event == aspen::DaemonEvent::kTimer) event.publish("late", event.data);
+      if (event.event == aspen::DaemonEvent::kMessage) event.set_timer("t", aspen::Duration::min(), "due");
+      return {};
+    }
+  };
+  aspen::Subscription outputs = node.channel_subscribe("late").get();
+  const aspen::Server host = node.host<Late>("late", {.version = 2, .compatible = {1, 3}});
+  node.daemon_spawn("late", "late").get();
+  node.daemon_call("late", "").get();
+  EXPECT_EQ(outputs.read()->data, "due");
+}
+
 struct Tally : aspen::Actor {
   std::string call(const aspen::ActorCall&) override { return std::to_string(++total); }
   std::string snapshot() override { return std::to_string(total); }

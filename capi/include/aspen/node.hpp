@@ -5,6 +5,7 @@
 
 #include "actor.hpp"
 #include "daemon.hpp"
+#include "exit_closer.hpp"
 #include "machine.hpp"
 #include "store.hpp"
 #include "workflow.hpp"
@@ -157,8 +158,11 @@ class Node : public detail::StoreOperations {
   // daemons move to other hosts.
   Server host(std::string_view kind, DaemonFactory create, DaemonRegisterOptions options = {}) const {
     options.stream_restore = true;
-    return detail::run_server([&] { return daemon_register(kind, options); },
-                              detail::DaemonDispatcher(std::move(create)));
+    Server server = detail::run_server([&] { return daemon_register(kind, options); },
+                                       detail::DaemonDispatcher(std::move(create)));
+    const char* at_exit = aspen_node_default(handle(), "hosts_at_exit");
+    if (at_exit != nullptr && std::string_view(at_exit) == "close") detail::ExitCloser::add(server);
+    return server;
   }
   template <class Kind>
   Server host(std::string_view kind, const DaemonRegisterOptions& options = {}) const {

@@ -237,6 +237,13 @@ class Receiver : public std::enable_shared_from_this<Receiver> {
     const std::shared_ptr<Receiver> last = std::move(self_);
   }
 
+  // Waits for the last request, and then briefly for the handlers, because one of them may hang.
+  void wait_closed() {
+    std::unique_lock lock(mutex_);
+    changed_.wait(lock, [&] { return !receiving_; });
+    changed_.wait_for(lock, std::chrono::seconds(1), [&] { return ended_; });
+  }
+
  private:
   void receive(const std::function<void()>& run) {
     try {
@@ -245,6 +252,11 @@ class Receiver : public std::enable_shared_from_this<Receiver> {
       if (error.code != Code::kShutdown) failure_ = std::current_exception();
     } catch (...) {
       failure_ = std::current_exception();
+    }
+    {
+      const std::lock_guard lock(mutex_);
+      receiving_ = false;
+      changed_.notify_all();
     }
     if (pool_) pool_->join();
     close_();
@@ -259,8 +271,11 @@ class Receiver : public std::enable_shared_from_this<Receiver> {
   std::atomic<bool> destroyed_ = false;
   std::mutex mutex_;
   std::condition_variable changed_;
+  bool receiving_ = true;
   bool ended_ = false;
 };
+
+class ExitCloser;
 
 }  // namespace detail
 
@@ -292,6 +307,8 @@ class [[nodiscard("destroying a Server stops it; keep it in a variable")]] Serve
   void wait() { receiver_->wait(); }
 
  private:
+  friend class detail::ExitCloser;
+
   // Not a unique_ptr, whose destructor clears it: a handler may call exit() while main() is entering wait().
   detail::Receiver* receiver_ = nullptr;
 };

@@ -63,6 +63,7 @@ exports.UNSTATED = {
   rerunCells: 'replace',
   lateClose: 'wait',
   threadErrors: 'overloaded',
+  hostsAtExit: 'leave',
   lossLines: 'stderr',
 };
 exports.BY_RELEASE = {
@@ -128,6 +129,7 @@ exports.BY_RELEASE = {
     rerunCells: 'keep',
     lateClose: 'return',
     threadErrors: 'system',
+    hostsAtExit: 'leave',
     lossLines: 'silent',
   },
   '0.3': {
@@ -192,6 +194,7 @@ exports.BY_RELEASE = {
     rerunCells: 'keep',
     lateClose: 'return',
     threadErrors: 'system',
+    hostsAtExit: 'leave',
     lossLines: 'silent',
   },
   '0.4': {
@@ -256,6 +259,7 @@ exports.BY_RELEASE = {
     rerunCells: 'replace',
     lateClose: 'wait',
     threadErrors: 'overloaded',
+    hostsAtExit: 'leave',
     lossLines: 'stderr',
   },
   '0.5': {
@@ -320,6 +324,7 @@ exports.BY_RELEASE = {
     rerunCells: 'replace',
     lateClose: 'wait',
     threadErrors: 'overloaded',
+    hostsAtExit: 'close',
     lossLines: 'stderr',
   },
 };
@@ -379,5 +384,6 @@ exports.VALUES = {
   rerunCells: ['keep', 'replace'],
   lateClose: ['return', 'wait'],
   threadErrors: ['system', 'overloaded'],
+  hostsAtExit: ['leave', 'close'],
   lossLines: ['silent', 'stderr'],
 };

@@ -65,6 +65,7 @@ class Defaults(NamedTuple):
     rerun_cells: str
     late_close: str
     thread_errors: str
+    hosts_at_exit: str
     loss_lines: str
 
 
@@ -130,6 +131,7 @@ UNSTATED = Defaults(
     rerun_cells="replace",
     late_close="wait",
     thread_errors="overloaded",
+    hosts_at_exit="leave",
     loss_lines="stderr",
 )
 BY_RELEASE = {
@@ -195,6 +197,7 @@ BY_RELEASE = {
         rerun_cells="keep",
         late_close="return",
         thread_errors="system",
+        hosts_at_exit="leave",
         loss_lines="silent",
     ),
     "0.3": Defaults(
@@ -259,6 +262,7 @@ BY_RELEASE = {
         rerun_cells="keep",
         late_close="return",
         thread_errors="system",
+        hosts_at_exit="leave",
         loss_lines="silent",
     ),
     "0.4": Defaults(
@@ -323,6 +327,7 @@ BY_RELEASE = {
         rerun_cells="replace",
         late_close="wait",
         thread_errors="overloaded",
+        hosts_at_exit="leave",
         loss_lines="stderr",
     ),
     "0.5": Defaults(
@@ -387,6 +392,7 @@ BY_RELEASE = {
         rerun_cells="replace",
         late_close="wait",
         thread_errors="overloaded",
+        hosts_at_exit="close",
         loss_lines="stderr",
     ),
 }
@@ -446,5 +452,6 @@ VALUES = {
     "rerun_cells": ("keep", "replace"),
     "late_close": ("return", "wait"),
     "thread_errors": ("system", "overloaded"),
+    "hosts_at_exit": ("leave", "close"),
     "loss_lines": ("silent", "stderr"),
 }
