@@ -9,8 +9,8 @@ aspen_hot(capi cq kv kv_call op calls/arguments calls/module_call calls/origin c
   generated/actors_gen generated/channel_gen generated/rpc_gen)
 aspen_hot(core/kv_service authorization cold_reads member_router member_streams read_queue replica request_streams
   router service step_service system_client watch_client watch_cursor watch_protocol watch_service write_sessions)
-aspen_hot(core/modules/channel channels inbox outbox pattern payload publisher router router_groups sender subscriber
-  subscriber_links)
+aspen_hot(core/modules/channel channels inbox ledger outbox pattern payload publisher router router_groups
+  router_outputs sender stamps subscriber subscriber_links)
 aspen_hot(core/modules/daemon history inbox instance_events links outbox processor processor_events sender sender_table
   work_queue)
 aspen_hot(core/modules/daemon/actors activation activation_commit actor_archive actor_caller actor_host actor_row

@@ -32,6 +32,8 @@ type releaseDefaults struct {
 	vacantGroups      string
 	failedJobs        string
 	failedEvents      string
+	otherVersions     string
+	daemonBalance     string
 	badRequests       string
 	stepTimeouts      string
 	containerLimits   bool
@@ -70,13 +72,13 @@ type releaseDefaults struct {
 	lossLines         string
 }
 
-var unstatedDefaults = releaseDefaults{false, "all", "none", "compensate", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "skip", "keys", false, false, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse", "apply", true, "follow", "root", "leap", "hide", "top_down", "wait", "cached", "all", true, "inferred", true, "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "leave", "stderr"}
+var unstatedDefaults = releaseDefaults{false, "all", "none", "compensate", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "skip", "keys", false, false, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "warn", "manual", "excuse", "apply", true, "follow", "root", "leap", "hide", "top_down", "wait", "cached", "all", true, "inferred", true, "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "leave", "stderr"}
 
 var defaultsByRelease = map[string]releaseDefaults{
-	"0.2": {false, "names", "none", "compensate", "raise", "warn", "fields", "json", "unwind", "local", "0", "stay", "default", "none", "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "count", "ignore", false, "command", "own", "backup", "show", "all", "exit", "plain", "passed", false, "stated", false, "all", "drop", "any", "fail", "replay", "final", "open", "end", "keep", "fixed", "refuse", "fail", "plain", "close", "shared", "inherit", "import", "keep", "return", "system", "leave", "silent"},
-	"0.3": {false, "all", "none", "compensate", "skip", "refuse", "stored", "typed", "drop", "durable", "0", "stay", "environment", "none", "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "count", "ignore", false, "command", "own", "backup", "show", "all", "exit", "plain", "passed", false, "stated", false, "some", "drop", "fixed", "fail", "replay", "final", "open", "end", "keep", "fixed", "refuse", "fail", "plain", "close", "shared", "inherit", "import", "keep", "return", "system", "leave", "silent"},
-	"0.4": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse", "apply", true, "follow", "root", "leap", "hide", "top_down", "wait", "cached", "all", true, "inferred", true, "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "leave", "stderr"},
-	"0.5": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "excuse", "apply", true, "follow", "root", "leap", "hide", "top_down", "wait", "cached", "all", true, "inferred", true, "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "close", "stderr"},
+	"0.2": {false, "names", "none", "compensate", "raise", "warn", "fields", "json", "unwind", "local", "0", "stay", "default", "none", "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "warn", "manual", "count", "ignore", false, "command", "own", "backup", "show", "all", "exit", "plain", "passed", false, "stated", false, "all", "drop", "any", "fail", "replay", "final", "open", "end", "keep", "fixed", "refuse", "fail", "plain", "close", "shared", "inherit", "import", "keep", "return", "system", "leave", "silent"},
+	"0.3": {false, "all", "none", "compensate", "skip", "refuse", "stored", "typed", "drop", "durable", "0", "stay", "environment", "none", "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "warn", "manual", "count", "ignore", false, "command", "own", "backup", "show", "all", "exit", "plain", "passed", false, "stated", false, "some", "drop", "fixed", "fail", "replay", "final", "open", "end", "keep", "fixed", "refuse", "fail", "plain", "close", "shared", "inherit", "import", "keep", "return", "system", "leave", "silent"},
+	"0.4": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "warn", "manual", "excuse", "apply", true, "follow", "root", "leap", "hide", "top_down", "wait", "cached", "all", true, "inferred", true, "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "leave", "stderr"},
+	"0.5": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "refuse", "automatic", "excuse", "apply", true, "follow", "root", "leap", "hide", "top_down", "wait", "cached", "all", true, "inferred", true, "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "close", "stderr"},
 }
 
 var optionValues = map[string][]string{
@@ -104,6 +106,8 @@ var optionValues = map[string][]string{
 	"vacant_groups":      {"discard", "keep"},
 	"failed_jobs":        {"day", "fortnight"},
 	"failed_events":      {"drop", "keep"},
+	"other_versions":     {"warn", "refuse"},
+	"daemon_balance":     {"manual", "automatic"},
 	"bad_requests":       {"count", "excuse"},
 	"step_timeouts":      {"ignore", "apply"},
 	"ticket_files":       {"command", "follow"},

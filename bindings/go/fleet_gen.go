@@ -88,6 +88,19 @@ func apiCopyHostInfo(from *C.aspen_host_info_t, texts *apiTexts) apiHostInfo {
 	}
 }
 
+// What a rebalance has done.
+type apiRebalanced struct {
+	daemons uint64
+	moved   uint64
+}
+
+func apiCopyRebalanced(from *C.aspen_rebalanced_t, texts *apiTexts) apiRebalanced {
+	return apiRebalanced{
+		uint64(from.daemons),
+		uint64(from.moved),
+	}
+}
+
 // A stream of one daemon's exits. Only its finalizer frees it, so close may race with any call.
 type apiDaemonExits struct {
 	node    *Node
@@ -771,6 +784,23 @@ func apiHostDrain(ctx context.Context, node *Node, id string) (result apiHostInf
 	}
 	defer op.free()
 	return apiCopyHostInfo(C.aspen_op_host_info(op.result.op), nil), nil
+}
+
+// apiDaemonRebalance migrates daemons of a kind, or with an empty one of all kinds, to hosts that have
+// fewer.
+func apiDaemonRebalance(ctx context.Context, node *Node, kind string) (result apiRebalanced, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cKind := in.text("kind", kind)
+	options := C.aspen_fleet_options_t{struct_size: C.sizeof_aspen_fleet_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_daemon_rebalance(node.pointer, cKind, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopyRebalanced(C.aspen_op_rebalanced(op.result.op), nil), nil
 }
 
 // apiHostDrainWait waits until a draining node is drained or no longer has `daemons` daemons. Fails if

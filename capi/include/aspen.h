@@ -3505,6 +3505,13 @@ typedef struct aspen_host_info {
 ASPEN_API const aspen_host_info_t* const* aspen_op_host_info_list(const aspen_op_t* op, size_t* count);
 ASPEN_API const aspen_host_info_t* aspen_op_host_info(const aspen_op_t* op);
 
+/* What a rebalance has done. */
+typedef struct aspen_rebalanced {
+  uint64_t daemons; /* that were running */
+  uint64_t moved;
+} aspen_rebalanced_t;
+ASPEN_API const aspen_rebalanced_t* aspen_op_rebalanced(const aspen_op_t* op);
+
 /* A stream of one daemon's exits. */
 typedef struct aspen_daemon_exits aspen_daemon_exits_t;
 ASPEN_API aspen_daemon_exits_t* aspen_op_take_daemon_exits(aspen_op_t* op);
@@ -3759,6 +3766,12 @@ ASPEN_API int32_t aspen_host_uncordon(aspen_node_t* node, const char* id,
  * `admin`. `id`: a node id. Result: aspen_op_host_info. Errors: NOT_FOUND, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_host_drain(aspen_node_t* node, const char* id, const aspen_fleet_options_t* options,
                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Migrates daemons of a kind, or with an empty one of all kinds, to hosts that have fewer. Result:
+ * aspen_op_rebalanced. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_daemon_rebalance(aspen_node_t* node, const char* kind,
+                                         const aspen_fleet_options_t* options, aspen_cq_t* queue,
+                                         uint64_t tag, aspen_op_t** op);
 
 /* Waits until a draining node is drained or no longer has `daemons` daemons. Fails if none of them can
  * move. `id`: a node id. Result: aspen_op_host_info. Errors: NOT_FOUND, PERMISSION_DENIED, REMOTE_ERROR. */

@@ -1,6 +1,6 @@
 """channel.json: "Channels" in docs/reference/wire.md. Bindings replay "names" and "matches" through their API."""
 
-from messages import Fixed, Row, invalid, valid
+from messages import Fixed, Row, Some, invalid, valid
 
 BAD = "INVALID_ARGUMENT"
 # The text, the error of publish, the error of subscribe.
@@ -74,12 +74,16 @@ def channel() -> Row:
         ("kind 13", {"message": 13}, "unknown kind"),
         ("sequence 0", batch(delivery | {"sequence": 0}), "out of range"),
         ("position 0", batch(delivery | {"targets": [target | {"position": 0}]}), "out of range"),
+        ("a target of kind 6", batch(delivery | {"targets": [target | {"kind": 6}]}), "out of range"),
         ("a long channel", batch(delivery | {"channel": "n" * 256}), "over the limit"),
         ("a binary channel", batch(delivery | {"channel": b"\xff"}), "not UTF-8"),
         ("state 4", ack(receipt | {"state": 4}), "out of range"),
         ("too much credit", ack(receipt | {"credit": 2**24 + 1}), "out of range"),
         ("window 0", terms | {"window": 0}, "out of range"),
     ]
+    resumed = target | {"kind": 4, "missed": {"count": 2, "through": 7}}
+    output = Some({"headers": [], "stamp": Some({"daemon": "room", "life": 5, "sequence": 9, "cause": b""})})
+    good["output of a moved daemon"] = batch(delivery | {"targets": [resumed, resumed | {"kind": 5}], "extras": output})
     return {
         "valid": [valid("message", name, value) for name, value in good.items()],
         "invalid": [invalid("message", *row) for row in bad],

@@ -206,6 +206,11 @@ def daemon() -> Row:
     rows["quarantined output"] = rows["quarantined"] | {"to": CHANNEL}
     rows["tally"] = {"message": 13, "life": 41, "base": 0, "last": 3, "removed": 1, "epoch": 2, "position": 301}
     rows["tally"]["settled"] = [{"queue": "orders", "sequence": 9}]
+    debt: Row = {"to": {"node": NODE, "session": 5, "subscription": 2}, "group": "scorers", "may_repeat": False}
+    debt |= {"runs": [{"gap": 7, "length": 1}, {"gap": 1, "length": 1}], "missed": {"count": 2, "through": 5}}
+    rows["progress"] = {"message": 17, "epoch": 2, "is_exact": True, "doubtful": 0, "published": 9, "owed": [debt]}
+    rows["progress"]["groups"] = [{"name": "scorers", "pattern": "totals"}]
+    rows["pin"] = {"message": 18, "host": NODE}
     actors: dict[str, Row] = {
         "actor": ACTOR,
         "actor waits": {"message": 31, "actors": [{"actor_kind": "stock", "name": "stock/tea"}]},

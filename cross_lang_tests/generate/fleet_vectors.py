@@ -35,6 +35,7 @@ def fleet() -> Row:
             valid("row", "draining", {"message": 20, "state": 2}),
             valid("row", "freeze", {"message": 21, "until": 10**18}),
             valid("row", "kind offer", {"message": 23, "version": 2, "failing": True}),
+            valid("row", "version guard", {"message": 24, "compatible": [1, 3]}),
             valid("row", "kind offer with names", {"message": 23, "version": 0, "failing": False, "names": ["a/"]}),
             valid("row", "supervisor", GROUP),
             valid("row", "tree", GROUP | {"members": [MEMBER | {"id": "in/a"}], "tree": TREE}),

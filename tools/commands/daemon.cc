@@ -171,6 +171,20 @@ Result<int> migrate_daemon(const Common& common, const DaemonArguments& argument
                   static_cast<double>(moved.pause_ns) / 1e6));
 }
 
+Result<int> rebalance_daemons(const Common& common, const DaemonArguments& arguments) {
+  MeshClient client(common);
+  const auto rebalance = [&](aspen_node_t* node, const char* kind, aspen_fleet_options_t* given,
+                             auto... rest) {
+    if (!common.timeout_given) given->timeout_ns = 0;  // for each step
+    return aspen_daemon_rebalance(node, kind, given, rest...);
+  };
+  TOOLS_TRY(const Op op, client.run(Kind::WRITE, rebalance, client.options(aspen_fleet_options_init),
+                                    arguments.text.c_str()));
+  const aspen_rebalanced_t& done = *aspen_op_rebalanced(op.get());
+  return daemon_answer(common, {{"daemons", done.daemons}, {"moved", done.moved}},
+                       fmt::format("moved {} of {} daemons", done.moved, done.daemons));
+}
+
 Result<int> stop_daemon(const Common& common, const DaemonArguments& arguments) {
   MeshClient client(common);
   TOOLS_CHECK(client.run(Kind::WRITE, aspen_daemon_stop, client.options(aspen_daemon_options_init),
@@ -428,6 +442,8 @@ void add_daemon(Program& program) {
       ->add_option("NODE_ID,--to", arguments->host,
                    "the new host's id or a unique prefix; default: any other host")
       ->option_text("NODE_ID");
+  add("rebalance", "move daemons to hosts that have fewer", "counter", rebalance_daemons)
+      ->add_option("KIND", arguments->text, "default: all kinds");
   named(add("info", "show where a daemon runs, its problem and its last exit", "visits", daemon_info));
   named(add("stats", "show a daemon's mailbox, outputs, timers and log", "visits", daemon_stats));
   add_snapshot_options(

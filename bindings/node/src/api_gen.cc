@@ -2792,6 +2792,11 @@ void flatten_host_info(FlatArray& to, const aspen_host_info_t& from) {
   to.add(from.problem);
 }
 
+void flatten_rebalanced(FlatArray& to, const aspen_rebalanced_t& from) {
+  to.add(from.daemons);
+  to.add(from.moved);
+}
+
 Napi::Value daemon_supervise(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
@@ -3384,6 +3389,23 @@ Napi::Value host_drain(Info info) {
   };
   return Instance::of(info.Env())
       .promise_on(*handle, c_tag, convert_record<aspen_op_host_info, flatten_host_info>, start);
+}
+
+Napi::Value daemon_rebalance(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.text("kind");
+  if (!in.valid()) return in.throw_error();
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_rebalance(node, c_kind, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_rebalanced, flatten_rebalanced>, start);
 }
 
 Napi::Value host_drain_wait(Info info) {
@@ -8344,6 +8366,7 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "hostCordon", host_cordon);
   add_function(exports, "hostUncordon", host_uncordon);
   add_function(exports, "hostDrain", host_drain);
+  add_function(exports, "daemonRebalance", daemon_rebalance);
   add_function(exports, "hostDrainWait", host_drain_wait);
   add_function(exports, "daemonExitsClose", close_handle<aspen_daemon_exits_t, aspen_daemon_exits_close>);
   add_function(exports, "foldOpen", fold_open);

@@ -1491,6 +1491,9 @@ def read_host_info_list(op: Op, /) -> list[tuple[str, str, int, str]]:
 def read_host_info(op: Op, /) -> tuple[str, str, int, str]:
     """(id, state, daemons, problem)"""
 
+def read_rebalanced(op: Op, /) -> tuple[int, int]:
+    """(daemons, moved)"""
+
 def daemon_supervise(
     node: Node, name: str, children: list[str], kinds: list[str], strategy: str, restarts_max: int, period_ns: int, backoff_ns: int, backoff_max_ns: int, restarts: list[str], tags: list[str], spread: str, is_volatile: bool, where: list[str], settings: list[str], payloads: list[bytes], timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
@@ -1641,6 +1644,12 @@ def host_drain(
 ) -> Op:
     """Cordons a node and makes it migrate its daemons of all stores, without waiting. Needs the
     permission `admin`. Result: read_host_info."""
+
+def daemon_rebalance(
+    node: Node, kind: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Migrates daemons of a kind, or with an empty one of all kinds, to hosts that have fewer. Result:
+    read_rebalanced."""
 
 def host_drain_wait(
     node: Node, id: str, daemons: int, timeout_ns: int, queue: Queue | None, tag: int, /

@@ -2180,6 +2180,10 @@ py::tuple host_info_tuple(const aspen_host_info_t& from) {
                         to_python(from.problem));
 }
 
+py::tuple rebalanced_tuple(const aspen_rebalanced_t& from) {
+  return py::make_tuple(to_python(from.daemons), to_python(from.moved));
+}
+
 Op daemon_supervise(Node& node, const py::str& name, const std::vector<py::str>& children,
                     const std::vector<py::str>& kinds, const py::str& strategy, uint32_t restarts_max,
                     int64_t period_ns, int64_t backoff_ns, int64_t backoff_max_ns,
@@ -2681,6 +2685,18 @@ Op host_drain(Node& node, const py::str& id, int64_t timeout_ns, Queue* queue, u
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_host_drain(node.handle(), c_id, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_host_drain");
+}
+
+Op daemon_rebalance(Node& node, const py::str& kind, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_kind = c_text("kind", kind);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_rebalance(node.handle(), c_kind, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_rebalance");
 }
 
 Op host_drain_wait(Node& node, const py::str& id, uint64_t daemons, int64_t timeout_ns, Queue* queue,
@@ -6762,6 +6778,7 @@ void bind_api(py::module_& module) {
   module.def("read_daemon_exit_list", &read_records<aspen_op_daemon_exit_list, daemon_exit_tuple>);
   module.def("read_host_info_list", &read_records<aspen_op_host_info_list, host_info_tuple>);
   module.def("read_host_info", &read_record<aspen_op_host_info, host_info_tuple>);
+  module.def("read_rebalanced", &read_record<aspen_op_rebalanced, rebalanced_tuple>);
   module.def("daemon_supervise", &unpacked<daemon_supervise>);
   module.def("daemon_supervisor_add", &unpacked<daemon_supervisor_add>);
   module.def("daemon_supervisor_remove", &unpacked<daemon_supervisor_remove>);
@@ -6789,6 +6806,7 @@ void bind_api(py::module_& module) {
   module.def("host_cordon", &unpacked<host_cordon>);
   module.def("host_uncordon", &unpacked<host_uncordon>);
   module.def("host_drain", &unpacked<host_drain>);
+  module.def("daemon_rebalance", &unpacked<daemon_rebalance>);
   module.def("host_drain_wait", &unpacked<host_drain_wait>);
   module.attr("FOLD_STEP_RESTORE") = 1;
   module.attr("FOLD_STEP_APPLY") = 2;

@@ -2094,6 +2094,18 @@ struct detail::From<HostInfo> {
   static HostInfo read(aspen_op_t* op) { return convert(*aspen_op_host_info(op)); }
 };
 
+// What a rebalance has done.
+struct Rebalanced {
+  uint64_t daemons{};  // that were running
+  uint64_t moved{};
+};
+
+template <>
+struct detail::From<Rebalanced> {
+  static Rebalanced convert(const aspen_rebalanced_t& c) { return {c.daemons, c.moved}; }
+  static Rebalanced read(aspen_op_t* op) { return convert(*aspen_op_rebalanced(op)); }
+};
+
 struct FleetOptions {
   Duration timeout{};     // 0: the default
   uint64_t life{};        // if not 0, NOT_FOUND unless the daemon or group `name` has this life
@@ -7529,6 +7541,15 @@ class ModuleOperations {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_host_drain(handle(), in.text(id), &c, nullptr, 0, op);
+    });
+  }
+
+  // Migrates daemons of a kind, or with an empty one of all kinds, to hosts that have fewer. Errors:
+  // NOT_FOUND, PERMISSION_DENIED.
+  Op<Rebalanced> daemon_rebalance(std::string_view kind, const FleetOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::fleet_options(in, options);
+      return aspen_daemon_rebalance(handle(), in.text(kind), &c, nullptr, 0, op);
     });
   }
 

@@ -9,19 +9,22 @@
 namespace aspen::channel {
 namespace {
 
-void fuzz_inbox(const Batch& batch) {
-  Inbox inbox({1, kMessageOverheadBytes});
+void fuzz_inbox(const Batch& batch, const Terms& terms) {
+  Inbox inbox(terms);
   TimeNs now = 0;
   for (const Delivery& one : batch.messages) {
     if (check_channel(one.channel) && !(check_pattern(one.channel) && matches(one.channel, one.channel)))
       std::abort();
     const Payload lent{one.channel, one.data, one.sequence};
+    SharedPayload payload(SharedPayload(), &lent);
+    if (one.extras) payload = make_payload("a", "x", one.sequence, std::make_shared<Extras>(*one.extras));
     for (const Target& target : one.targets)
-      inbox.receive({{}, target.subscription}, target, {SharedPayload(), &lent}, now += kSecond,
+      inbox.receive({{}, target.subscription}, target, payload, now += kSecond,
                     static_cast<Overflow>(one.sequence % 5));
   }
   while (!inbox.empty()) inbox.read(0, now);
-  if (inbox.bytes() != 0) std::abort();
+  inbox.acknowledge();
+  if (inbox.bytes() != 0 || inbox.copies() != 0) std::abort();
 }
 
 void fuzz_outbox(const Ack& ack) {
@@ -60,7 +63,10 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace aspen::channel;
   const BytesView bytes = as_bytes(data, size);
   if (!codec::refused_or_canonical<WireMessage>(bytes)) std::abort();
-  if (const auto batch = codec::decode<Batch>(bytes, "input")) fuzz_inbox(*batch);
+  if (const auto batch = codec::decode<Batch>(bytes, "input")) {
+    fuzz_inbox(*batch, {1, kMessageOverheadBytes});
+    fuzz_inbox(*batch, {.subscription = 1, .delivery = DeliveryClass::reliable, .group = "g"});
+  }
   if (const auto ack = codec::decode<Ack>(bytes, "input")) fuzz_outbox(*ack);
   if (const auto page = codec::decode<Page>(bytes, "input")) fuzz_retained(*page);
   if (const auto json = cbor_to_json(bytes); json && !json_to_cbor(*json)) std::abort();

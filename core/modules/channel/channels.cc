@@ -1,6 +1,7 @@
 #include "core/modules/channel/channels.h"
 
 #include "core/base/defaults_gen.h"
+#include "core/module/tasks.h"
 #include "core/modules/channel/handover.h"
 #include "core/modules/channel/publisher.h"
 #include "core/modules/channel/rejoin_period.h"
@@ -41,7 +42,7 @@ class ChannelModule final : public Channels {
 
   std::vector<net::Subprotocol> subprotocols() override {
     return {{.id = module::kChannel,
-             .version_max = kPagesVersion,
+             .version_max = kDebtsVersion,
              .required_roles = crypto::kRoleClient,
              .on_stream = [this](net::Stream& stream) { accept(stream); },
              .on_datagram = [this](net::Connection& from,
@@ -85,10 +86,25 @@ class ChannelModule final : public Channels {
     return publisher_.publish({std::move(channel), std::move(messages)}, {std::move(options.headers)},
                               options.no_wait);
   }
-  module::Ordered<> publish_stamped(std::string channel, Bytes data, Stamp stamp,
-                                    module::Headers headers) override {
-    return publisher_.publish({std::move(channel), list_of(std::move(data))},
-                              {std::move(headers), std::move(stamp)}, false);
+  rt::Task<Result<std::shared_ptr<Ledger>>> open_ledger(rt::Cx& cx, Debts inherited) override {
+    return publisher_.open_ledger(cx, std::move(inherited));
+  }
+  module::Ordered<> publish_stamped(std::shared_ptr<Ledger> ledger, Stamped output) override {
+    return publisher_.publish({.channel = std::move(output.channel),
+                               .messages = list_of(std::move(output.data)),
+                               .ledger = std::move(ledger),
+                               .may_repeat = output.may_repeat},
+                              {std::move(output.headers), std::move(output.stamp)}, false);
+  }
+  rt::Task<Result<>> deliver_stamped(rt::Cx& cx, Stamped output) override {
+    ASPEN_CO_TRY(const auto ledger, co_await publisher_.open_ledger(cx, std::nullopt));
+    const auto changed = std::make_shared<rt::Notify>();
+    ledger->on_change = [changed] { changed->notify_all(); };
+    module::Ordered<> queued = publish_stamped(ledger, std::move(output));
+    ASPEN_CO_CHECK(co_await queued(cx));
+    while (ledger->in_transit(cx.now()))
+      ASPEN_CO_CHECK(co_await module::wait_until(cx, *changed, cx.after(kRedialDelayMax)));
+    co_return Result<>();
   }
   module::Ordered<Report> publish_report(std::string channel, Bytes data, PublishOptions options) override {
     return publisher_.publish_report({std::move(channel), list_of(std::move(data))}, std::move(options));
@@ -100,7 +116,6 @@ class ChannelModule final : public Channels {
     if (empty_groups.empty()) empty_groups = defaults_.value(defaults::kEmptyGroups);
     return publisher_.flush(empty_groups == "wait" ? Flush::handled_by_all : Flush::handled);
   }
-  module::Ordered<> flush() override { return publisher_.flush(Flush::live_nodes); }
 
   rt::Task<Result<uint64_t>> subscribe_with(rt::Cx& cx, std::string pattern,
                                             SubscribeOptions options) override {

@@ -7,10 +7,21 @@
 #pragma once
 
 #include "core/base/defaults.h"
-#include "core/modules/channel/types.h"
+#include "core/modules/channel/debts.h"
 #include "core/modules/mesh/mesh.h"
 
 namespace aspen::channel {
+
+class Ledger;
+
+// A message of a daemon or an actor.
+struct Stamped {
+  std::string channel;
+  Bytes data;
+  Stamp stamp;
+  module::Headers headers = {};
+  bool may_repeat = false;  // an earlier host may have published it
+};
 
 struct Role {
   bool member = false;     // it retains messages for late joiners
@@ -28,8 +39,11 @@ class Channels : public module::Module {
   module::Ordered<> publish(std::string channel, std::vector<Bytes> messages) {
     return publish_with(std::move(channel), std::move(messages), {});
   }
-  virtual module::Ordered<> publish_stamped(std::string channel, Bytes data, Stamp stamp,
-                                            module::Headers headers) = 0;
+  // See ledger.h. Publish a ledger's outputs in order, and one at a time.
+  virtual rt::Task<Result<std::shared_ptr<Ledger>>> open_ledger(rt::Cx& cx, Debts inherited) = 0;
+  virtual module::Ordered<> publish_stamped(std::shared_ptr<Ledger> ledger, Stamped output) = 0;
+  // Publishes one that has no ledger, and waits while it is in transit to a live node.
+  virtual rt::Task<Result<>> deliver_stamped(rt::Cx& cx, Stamped output) = 0;
   // Completes when each subscriber's node has answered, or has been silent for kFreezeTime.
   virtual module::Ordered<Report> publish_report(std::string channel, Bytes data, PublishOptions options) = 0;
   // Completes when the subscribers' nodes have all that was published before; with `handled`, when reliable
@@ -37,8 +51,6 @@ class Channels : public module::Module {
   // subscription is reliable. Errors: UNAVAILABLE (such a node has failed).
   // `empty_groups` is a value of defaults::kEmptyGroups.
   virtual module::Ordered<> flush_with(bool handled, std::string empty_groups) = 0;
-  // For modules: skips failed nodes, and leaves their errors to the program's own flush.
-  virtual module::Ordered<> flush() = 0;
 
   // Completes once the known publishers have the subscription.
   virtual rt::Task<Result<uint64_t>> subscribe_with(rt::Cx& cx, std::string pattern,

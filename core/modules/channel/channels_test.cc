@@ -136,7 +136,7 @@ TEST_F(ChannelsTest, ClosingWaitsForASubscriberThatReceivesSlowly) {
     for (int i = 0; i < 10; ++i) {
       EXPECT_TRUE(start(reader, [](Channels& channels) {
                     std::this_thread::sleep_for(std::chrono::milliseconds(250));
-                    return channels.flush();
+                    return channels.flush_with(false, "");
                   }).get());
     }
   });

@@ -6,8 +6,8 @@
 
 #include "core/base/defaults.h"
 #include "core/base/loss.h"
+#include "core/modules/channel/ledger.h"
 #include "core/modules/channel/pattern_trie.h"
-#include "core/modules/channel/payload.h"
 #include "core/modules/channel/vacancies.h"
 
 namespace aspen::channel {

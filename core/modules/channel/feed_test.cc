@@ -180,7 +180,6 @@ TEST_F(FeedTest, AFlushFailsWhileALiveNodeIsOutOfReach) {
   EXPECT_FALSE(flushed(1, now_ + kFreezeTime));
   now_ += kFreezeTime + kUnreachedTime;
   EXPECT_EQ(router_.flushed(1, Flush::received, now_).error().code, Code::UNAVAILABLE);
-  EXPECT_TRUE(router_.flushed(1, Flush::live_nodes, now_).value());
   exchange();
   EXPECT_TRUE(flushed(1, now_));
 }
@@ -306,7 +305,6 @@ TEST_F(FeedTest, AReliableSubscriptionIsNeverSkippedSilently) {
   now_ += kFailedWindowTime;
   expire();
   EXPECT_EQ(publish(100), 100u);
-  EXPECT_TRUE(router_.flushed(107, Flush::live_nodes, now_).value());
   EXPECT_EQ(router_.flushed(107, Flush::received, now_).error().code, Code::UNAVAILABLE);
   EXPECT_TRUE(flushed(107, now_));
 }

@@ -31,14 +31,18 @@ Outcome Inbox::receive(const Origin& origin, const Target& target, SharedPayload
   source.missed += gap;
   totals_.missed += gap;
   if (!payload) return Outcome::denied;
-  if (was_retained(origin, *payload) || (target.kind == MessageKind::live && repeats_stamp(*payload)))
-    return Outcome::delivered;
+  if (was_retained(origin, *payload)) return Outcome::delivered;
+  const bool is_output = payload->extras != nullptr && payload->extras->stamp;
+  std::optional<MessageKind> kind = target.kind < MessageKind::resumed ? target.kind : MessageKind::live;
+  if (is_output) kind = judge_output(source, target, *payload);
+  if (!kind) return Outcome::delivered;
   if (full && overflow == Overflow::drop_newest) {
-    ++source.missed;
+    ++(is_output ? missed_outputs_ : source.missed);
     ++totals_.missed;
     return Outcome::queue_full;
   }
 
+  source.missed += std::exchange(missed_outputs_, 0);
   if (heads_.empty()) unread_since_ = now;
   if (payload.use_count() == 0)
     payload = source.arena.copy(payload->channel, payload->data, payload->sequence);
@@ -46,7 +50,7 @@ Outcome Inbox::receive(const Origin& origin, const Target& target, SharedPayload
   bytes_ += payload->cost();
   ++count_;
   source.items.push_back(
-      {std::move(payload), ++arrivals_, std::exchange(source.missed, 0), target.position, target.kind});
+      {std::move(payload), ++arrivals_, std::exchange(source.missed, 0), target.position, *kind});
   if (source.items.size() == 1) heads_.emplace(arrivals_, &source);
   if (overflow == Overflow::automatic && target.overrun && frozen(now)) trim(source);
   bound(overflow, now);
@@ -64,25 +68,23 @@ void Inbox::bound(Overflow overflow, TimeNs now) {
     drop_oldest(choose_victim());
 }
 
-bool Inbox::repeats_stamp(const Payload& payload) {
-  if (!payload.extras || !payload.extras->stamp) return false;
-  const Stamp& stamp = *payload.extras->stamp;
-  const std::pair key(stamp.daemon, stamp.life);
-  for (const auto* table : {&stamps_, &older_stamps_}) {
-    if (const auto last = table->find(key); last != table->end() && stamp.sequence <= last->second)
-      return true;
+std::optional<MessageKind> Inbox::judge_output(Source& source, const Target& target, const Payload& output) {
+  stamps_.trim(first_open_arrival());
+  const Stamps::Verdict verdict = stamps_.judge(output, source.origin.session, target, arrivals_ + 1);
+  totals_.missed += verdict.missed;
+  missed_outputs_ += verdict.missed + std::exchange(source.missed, 0);
+  if (!verdict.dropped) return verdict.kind;
+  if (terms_.redelivers() && verdict.original >= first_open_arrival() &&
+      source.copies.size() < kUnhandledBytesMax / kMessageOverheadBytes &&
+      !ASPEN_MUTANT("output-copy-counts-as-handled")) {
+    source.copies.emplace_back(target.position, verdict.original);
+    with_copies_.insert(source.origin);
   }
-  stamps_[key] = stamp.sequence;
-  if (stamps_.size() <= kStampsMax) return false;
-  if (!older_stamps_.empty() && !terms_.keeper && !std::exchange(forgot_stamps_, true)) {
-    report_loss(
-        "a subscription gets the outputs of over {} daemons, as on {:?}; one that restarts after a quiet "
-        "time "
-        "can repeat its last outputs",
-        kStampsMax, payload.channel);
-  }
-  older_stamps_ = std::exchange(stamps_, {});
-  return false;
+  return {};
+}
+
+uint64_t Inbox::first_open_arrival() const {
+  return std::min(held_arrival_, heads_.empty() ? UINT64_MAX : heads_.begin()->first);
 }
 
 bool Inbox::was_retained(const Origin& origin, const Payload& payload) const {
@@ -204,7 +206,10 @@ std::vector<MessageView> Inbox::read(size_t count_max, TimeNs now) {
   while (!empty() && wants_more()) {
     const auto [arrival, source] = *heads_.begin();
     const Origin& origin = source->origin;
-    if (terms_.redelivers()) unhandled_.try_emplace(origin, source->items.front().position);
+    if (terms_.redelivers()) {
+      unhandled_.try_emplace(origin, source->items.front().position);
+      held_arrival_ = std::min(held_arrival_, arrival);
+    }
     // The source goes on until another one has an older message.
     const uint64_t others = heads_.size() > 1 ? std::next(heads_.begin())->first : UINT64_MAX;
     while (!source->items.empty() && source->items.front().arrival < others && wants_more()) {
@@ -253,6 +258,7 @@ Receipt Inbox::receipt(const Origin& origin, TimeNs now) {
   }
   if (const auto aside = postponed_positions_.find(origin); aside != postponed_positions_.end())
     made.handled = std::min(made.handled, *aside->second.begin() - 1);
+  if (!source.copies.empty()) made.handled = std::min(made.handled, source.copies.front().first - 1);
   return made;
 }
 
@@ -301,6 +307,14 @@ std::vector<Origin> Inbox::acknowledge() {
   held_.clear();
   std::vector<Origin> origins;
   for (const auto& [origin, position] : std::exchange(unhandled_, {})) origins.push_back(origin);
+  if (postponed_.empty()) held_arrival_ = UINT64_MAX;
+  std::erase_if(with_copies_, [&](const Origin& origin) {
+    if (!knows(origin)) return true;
+    auto& copies = sources_.at(origin).copies;
+    while (!copies.empty() && copies.front().second < first_open_arrival()) copies.pop_front();
+    origins.push_back(origin);
+    return copies.empty();
+  });
   return origins;
 }
 
@@ -322,6 +336,12 @@ size_t Inbox::unacknowledged(const std::function<bool(const Origin&)>& counts) c
   size_t total = unread(counts);
   for (const MessageView& message : held_) total += counts({message.publisher, message.session}) ? 1 : 0;
   for (const auto& [origin, positions] : postponed_positions_) total += counts(origin) ? positions.size() : 0;
+  return total;
+}
+
+size_t Inbox::copies() const {
+  size_t total = 0;
+  for (const auto& [origin, source] : sources_) total += source.copies.size();
   return total;
 }
 

@@ -9,7 +9,7 @@
 #include <list>
 
 #include "core/modules/channel/payload.h"
-#include "core/modules/channel/protocol.h"
+#include "core/modules/channel/stamps.h"
 
 namespace aspen::channel {
 
@@ -71,6 +71,8 @@ class Inbox {
   // These count the messages of some publishers. The unacknowledged ones include the unread.
   size_t unread(const std::function<bool(const Origin&)>& counts) const;
   size_t unacknowledged(const std::function<bool(const Origin&)>& counts) const;
+  // The unacknowledged outputs that another host of their daemon has sent too.
+  size_t copies() const;
   uint64_t arrivals() const { return arrivals_; }
   // Whether the first so many arrivals were read or dropped.
   bool has_read(uint64_t arrivals) const { return heads_.empty() || heads_.begin()->first > arrivals; }
@@ -98,6 +100,9 @@ class Inbox {
     uint64_t missed = 0;  // since the last item
     PayloadArena arena = {};
     uint64_t given_up = 0;
+    // In a reliable group, the position of each dropped copy of an output, and the arrival of its original.
+    // The copy counts as handled when the original is.
+    std::list<std::pair<uint64_t, uint64_t>> copies = {};
   };
   struct Postponed {
     std::vector<MessageView> batch;
@@ -108,7 +113,10 @@ class Inbox {
   bool frozen(TimeNs now) const { return !heads_.empty() && now - unread_since_ >= kFreezeTime; }
   bool exceeds(size_t count, size_t bytes) const;
   bool was_retained(const Origin& origin, const Payload& payload) const;
-  bool repeats_stamp(const Payload& payload);
+  // The kind with which the program gets a daemon's output; none if it is dropped.
+  std::optional<MessageKind> judge_output(Source& source, const Target& target, const Payload& output);
+  // Of the oldest message that is unread or unacknowledged.
+  uint64_t first_open_arrival() const;
   void bound(Overflow overflow, TimeNs now);
   void trim(Source& source);
   Source& choose_victim();
@@ -133,9 +141,10 @@ class Inbox {
   uint64_t cut_ = 0;  // that no message has reported yet
   std::list<Message> retained_;
   std::map<std::pair<Origin, std::string>, uint64_t> retained_through_;  // sequences, by channel
-  // The last sequence by daemon and life. When the first table is full, it replaces the second.
-  std::map<std::pair<std::string, uint64_t>, uint64_t> stamps_, older_stamps_;
-  bool forgot_stamps_ = false;
+  Stamps stamps_{terms_};
+  std::set<Origin> with_copies_;
+  uint64_t held_arrival_ = UINT64_MAX;  // of the oldest message that is held or postponed
+  uint64_t missed_outputs_ = 0;  // for the next message of any publisher, because their daemon may move
   ReaderState state_ = ReaderState::reading;  // or closed, or disconnected
   Statistics totals_;
   size_t count_ = 0;

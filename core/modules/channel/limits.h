@@ -93,6 +93,11 @@ inline constexpr size_t kValueDepthMax = 128;
 
 // Outputs of daemons.
 inline constexpr size_t kCauseBytesMax = 1024;
-inline constexpr size_t kStampsMax = 4096;  // a subscription remembers at least so many recent daemons
+inline constexpr size_t kStampsMax = 16'384;  // a subscription remembers at least so many recent daemons
+inline constexpr size_t kRecentOutputsMax = 65'536;  // and a member of a queue group so many outputs
+// Of one daemon's Debts. Beyond the first two, its next host repeats more.
+inline constexpr size_t kDebtsMax = 8192;
+inline constexpr size_t kOwedRunsMax = 65'536;
+inline constexpr size_t kDebtGroupsMax = 256;
 
 }  // namespace aspen::channel

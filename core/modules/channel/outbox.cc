@@ -22,6 +22,12 @@ bool is_direct(const Payload& payload) {
   return payload.producer && payload.producer->to;
 }
 
+// The subscriber has to learn what it says about a daemon's earlier hosts.
+bool is_inherited(const Feed::Entry& entry) {
+  const Claim* claim = entry.payload->claim;
+  return claim != nullptr && claim->kind != MessageKind::live && entry.kind == MessageKind::live;
+}
+
 // Collects queued entries and encodes them as a Batch, without an allocation for each. The feeds keep their
 // entries meanwhile.
 class BatchBuilder {
@@ -41,6 +47,9 @@ class BatchBuilder {
     picks_.push_back(
         {entry.payload.get(),
          {feed.terms.subscription, entry.position, feed.acknowledged, entry.overrun, entry.kind}});
+    if (!is_inherited(entry) || feed.outbox.version() < kDebtsVersion) return;
+    picks_.back().target.kind = entry.payload->claim->kind;
+    picks_.back().target.missed = entry.payload->claim->missed;
   }
 
   Bytes encode() const {
@@ -84,7 +93,7 @@ size_t datagram_size(const Feed::Entry& entry) {
 }
 
 bool fits_datagram(const Feed::Entry& entry, size_t datagram_bytes) {
-  return entry.kind == MessageKind::live && !entry.payload->tally &&
+  return entry.kind == MessageKind::live && !entry.payload->tally && !is_inherited(entry) &&
          datagram_size(entry) + kBatchFramingBytes <= datagram_bytes;
 }
 
@@ -158,12 +167,14 @@ void Outbox::remove(uint64_t subscription) {
 
 void Outbox::release(uint64_t subscription) {
   Feed& feed = feeds_.at(subscription);
+  const auto orphan = [&](SharedPayload payload, bool flushed) {
+    if (payload->claim != nullptr) payload->claim->feed = nullptr;
+    if (!is_recalled(*payload)) all_.orphans.push_back({feed.terms.group, std::move(payload), flushed});
+  };
   for (Feed::Entry& entry : std::exchange(feed.unhandled, {})) {
-    if (!ASPEN_MUTANT("channel-group-forgets-unhandled"))
-      all_.orphans.push_back({feed.terms.group, std::move(entry.payload), true});
+    if (!ASPEN_MUTANT("channel-group-forgets-unhandled")) orphan(std::move(entry.payload), true);
   }
-  while (!feed.queue.empty())
-    all_.orphans.push_back({feed.terms.group, erase(feed, 0, Outcome::unconfirmed).payload});
+  while (!feed.queue.empty()) orphan(erase(feed, 0, Outcome::unconfirmed).payload, false);
   feed.unhandled_bytes = 0;
   feed.acknowledged = feed.position;
 }
@@ -178,6 +189,7 @@ std::deque<SharedPayload> Outbox::take_untold(uint64_t subscription,
     ASPEN_TEST_ASSERT(feed.sent < feed.queue.size());  // or two members would get the message
     taken.push_front(erase(feed, feed.queue.size() - 1, Outcome::pending).payload);
     --feed.position;
+    if (is_recalled(*taken.front())) taken.pop_front();
   }
   return taken;
 }
@@ -220,6 +232,10 @@ bool Outbox::lacks(uint64_t sequence) const {
   return bytes_ > 0 && std::ranges::any_of(feeds_, [&](const auto& one) {
            return !one.second.terms.keeper && std::ranges::any_of(one.second.queue, due);
          });
+}
+
+bool Outbox::is_awaited(const Feed& feed, TimeNs now) const {
+  return !expired_ && (feed.reliable || !feed.terms.group.empty() || (live() && !unresponsive(now)));
 }
 
 void Outbox::keep_only(const std::set<uint64_t>& subscriptions) {
@@ -273,6 +289,7 @@ void Outbox::append(Feed& feed, Feed::Entry entry, TimeNs now) {
   feed.bytes_total += entry.payload->data.size();
   feed.reliable |= is_direct(*entry.payload) && !feed.lossy();
   entry.position = ++feed.position;
+  if (Claim* claim = entry.payload->claim) claim->on_queued(feed, entry.kind, now);
   feed.queue.push_back(std::move(entry));
   if (feed.sent + 1 == feed.queue.size()) list_unsent(feed);
 }
@@ -314,6 +331,7 @@ void Outbox::trim(Feed& feed, size_t bytes_kept, bool newest) {
   while (feed.queue.size() > 1) {
     const size_t index = newest ? feed.queue.size() - 2 : 0;
     if (!expired_ && feed.bytes - feed.queue[index].payload->cost() < bytes_kept) break;
+    if (Claim* claim = feed.queue[index].payload->claim) claim->write_off();
     erase(feed, index, index < feed.sent ? Outcome::unconfirmed : Outcome::queue_full);
     ++feed.dropped_total;
     ++all_.dropped;
@@ -363,7 +381,8 @@ void Outbox::unlist_unsent(const Feed& feed) {
   if (feed.sent < feed.queue.size()) unsent_.erase(unsent_key(feed));
 }
 
-void Outbox::attach(const crypto::Membership& membership) {
+void Outbox::attach(const crypto::Membership& membership, uint32_t version) {
+  version_ = version;
   was_attached_ = attached_ = true;
   membership_ = membership;
   for (auto& [subscription, feed] : feeds_) {
@@ -373,7 +392,7 @@ void Outbox::attach(const crypto::Membership& membership) {
       if (!allows(feed.queue[i].payload->channel)) erase(feed, i, Outcome::denied);
     }
     unlist_unsent(feed);
-    if (!feed.lossy()) feed.sent = 0;
+    if (!feed.lossy() || std::ranges::any_of(feed.queue, is_inherited)) feed.sent = 0;
     feed.streamed = 0;
     list_unsent(feed);
   }
@@ -460,6 +479,7 @@ void Outbox::apply(Feed& feed, const Receipt& receipt) {
   feed.acknowledged = std::clamp(receipt.position, feed.acknowledged, feed.position);
   while (!feed.queue.empty() && feed.queue.front().position <= feed.acknowledged) {
     Feed::Entry entry = erase(feed, 0, Outcome::delivered);
+    if (Claim* claim = entry.payload->claim) claim->on_received();
     if (!feed.terms.redelivers()) continue;
     feed.unhandled_bytes += entry.payload->cost();
     feed.unhandled.push_back(std::move(entry));
@@ -486,8 +506,10 @@ void Outbox::apply(Feed& feed, const Receipt& receipt) {
 // Redelivered and replayed messages are older than those before them, so the whole queue counts.
 bool Outbox::holds(uint64_t sequence, bool handled, TimeNs now) const {
   if (expired_ || (bytes_ == 0 && !handled)) return false;
-  auto due = [sequence](const Feed::Entry& entry) { return entry.payload->sequence <= sequence; };
   const bool silent = !live() || unresponsive(now);
+  auto due = [=](const Feed::Entry& entry) {
+    return entry.payload->sequence <= sequence && !(silent && is_recalled(*entry.payload));
+  };
   return std::ranges::any_of(feeds_, [&](const auto& one) {
     const Feed& feed = one.second;
     if (silent && !feed.reliable) return false;

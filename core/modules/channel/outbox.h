@@ -70,7 +70,7 @@ class Outbox {
   bool expire(TimeNs now);
 
   // A stream has opened on a connection with that membership. Unacknowledged messages are sent again.
-  void attach(const crypto::Membership& membership);
+  void attach(const crypto::Membership& membership, uint32_t version = kDebtsVersion);
   // The stream has ended.
   void detach();
   bool has_unsent() const { return !unsent_.empty(); }
@@ -88,6 +88,8 @@ class Outbox {
   bool holds(uint64_t sequence, bool handled, TimeNs now) const;
   // Whether a program's subscription has not received a message up to `sequence`.
   bool lacks(uint64_t sequence) const;
+  // Whether a daemon keeps the outputs that the feed lacks.
+  bool is_awaited(const Feed& feed, TimeNs now) const;
   // As far as this node can tell.
   bool seems_alive() const {
     return !left_ && !expired_ && ((live() && !suspect_) || (all_.alone && !refused_));
@@ -106,6 +108,8 @@ class Outbox {
 
   const NodeId& node() const { return node_; }
   uint64_t session() const { return session_; }
+  Receiver receiver(const Feed& feed) const { return {node_, session_, feed.terms.subscription}; }
+  uint32_t version() const { return version_; }
   const crypto::Membership& membership() const { return membership_; }
   const std::set<std::string>& tags() const { return tags_; }
   const mesh::Capabilities& capabilities() const { return capabilities_; }
@@ -132,6 +136,7 @@ class Outbox {
   Feeds& all_;
   NodeId node_;
   uint64_t session_;
+  uint32_t version_ = kDebtsVersion;  // of the subprotocol
   crypto::Membership membership_;
   std::set<std::string> tags_;
   mesh::Capabilities capabilities_;

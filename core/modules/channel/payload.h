@@ -8,6 +8,8 @@
 
 namespace aspen::channel {
 
+struct Claim;
+
 // What a message counts for in windows and limits.
 inline size_t cost_of(std::string_view channel, BytesView data) {
   return channel.size() + data.size() + kMessageOverheadBytes;
@@ -33,6 +35,7 @@ struct Payload {
   // Only at the publisher.
   Tally* tally = nullptr;
   const ProducerOptions* producer = nullptr;
+  Claim* claim = nullptr;  // of a daemon's output
 
   size_t cost() const { return cost_of(channel, data) + cost_of(extras); }
 };

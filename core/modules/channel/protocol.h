@@ -12,6 +12,8 @@ namespace aspen::channel {
 
 // The version of the subprotocol that added Ack::given_up and PagesRequest.
 inline constexpr uint32_t kPagesVersion = 2;
+// And the one that added the kinds `resumed` and `repeated`.
+inline constexpr uint32_t kDebtsVersion = 3;
 
 inline constexpr codec::Bounds kTagBounds{
     .max = module::kNameBytesMax, .count = mesh::kTagsMax, .text = true};
@@ -84,13 +86,15 @@ struct Target {
   uint64_t base = 0;     // the position after which a subscriber that does not know the feed starts
   bool overrun = false;  // published without credit
   MessageKind kind = MessageKind::live;
+  Missed missed = {};  // on earlier hosts
 
   static void fields(auto& self, auto& field) {
     field("subscription", self.subscription);
     field("position", self.position, {.min = 1});
     field("base", self.base);
     field("overrun", self.overrun);
-    field("kind", self.kind, {.max = static_cast<uint64_t>(MessageKind::redelivered)});
+    field("kind", self.kind, {.max = static_cast<uint64_t>(MessageKind::repeated)});
+    if (self.kind >= MessageKind::resumed) field("missed", self.missed);
   }
 };
 

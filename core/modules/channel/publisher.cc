@@ -2,6 +2,7 @@
 
 #include "core/base/codes.h"
 #include "core/base/loss.h"
+#include "core/base/mutant.h"
 #include "core/base/utf8.h"
 #include "core/modules/channel/rejoin_period.h"
 #include "core/modules/channel/value.h"
@@ -81,7 +82,8 @@ module::Ordered<> Publisher::publish(Publication publication, Extras extras, boo
   Result<size_t> bytes = prepare(publication, std::move(extras));
   if (!bytes) return module::ready<void>(forward_error(std::move(bytes)));
   if (publication.messages.empty()) return module::ready<void>({});
-  if (ready() && waiting_.empty() && !publication.tally) {
+  if (ready() && !publication.tally &&
+      (waiting_.empty() || (publication.ledger && !is_behind(publication)))) {
     schedule();
     Result<bool> queued = router_.try_publish(publication, context_.executor.now());
     if (!queued) return module::ready<void>(forward_error(std::move(queued)));
@@ -97,6 +99,14 @@ module::Ordered<> Publisher::publish(Publication publication, Extras extras, boo
   request->bytes = *bytes;
   request->no_wait = no_wait;
   return enqueue(std::move(request));
+}
+
+bool Publisher::is_behind(const Publication& publication) {
+  for (Request* one = waiting_.front(); one != nullptr; one = waiting_.next(*one)) {
+    if (one->publication.channel == publication.channel || ASPEN_MUTANT("output-waits-for-other-daemons"))
+      return true;
+  }
+  return false;
 }
 
 Allowance Publisher::allowance(const std::string& channel) {
@@ -145,6 +155,16 @@ module::Ordered<> Publisher::flush(Flush level) {
   request->stage = Request::Stage::flush;
   request->level = level;
   return enqueue(std::move(request));
+}
+
+rt::Task<Result<std::shared_ptr<Ledger>>> Publisher::open_ledger(rt::Cx& cx, std::optional<Debts> inherited) {
+  // Only a publisher knows which of those subscribers still exist.
+  if (inherited && !(inherited->owed.empty() && inherited->groups.empty())) {
+    module::Ordered<> announced = enqueue(std::make_unique<Request>());
+    ASPEN_CO_CHECK(co_await announced(cx));
+    schedule();
+  }
+  co_return std::make_shared<Ledger>(router_, std::move(inherited));
 }
 
 rt::Task<Result<uint64_t>> Publisher::produce(rt::Cx& cx, std::string channel, ProducerOptions options) {
@@ -271,6 +291,7 @@ Result<bool> Publisher::advance(Request& request, const Lines& blocked) {
   }
   if (request.stage == Request::Stage::publish) {
     if (!ready() || (publication.messages.empty() && publication.packed.empty())) return ready();
+    if (!blocked.empty() && ASPEN_MUTANT("output-waits-for-other-daemons")) return false;
     bool queued = false;
     if (!blocked.contains({publication.channel, publication.producer})) {
       ASPEN_TRY(queued, router_.try_publish(publication, now));

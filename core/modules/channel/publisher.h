@@ -21,6 +21,7 @@ class Publisher final : public Intake {
   module::Ordered<> publish(Publication publication, Extras extras, bool no_wait);
   module::Ordered<Report> publish_report(Publication publication, PublishOptions options);
   module::Ordered<> flush(Flush level);
+  rt::Task<Result<std::shared_ptr<Ledger>>> open_ledger(rt::Cx& cx, std::optional<Debts> inherited);
 
   Allowance allowance(const std::string& channel) override;
   void publish_accepted(std::string channel, std::vector<std::shared_ptr<Payload>> messages) override;
@@ -64,6 +65,8 @@ class Publisher final : public Intake {
   bool ready() const { return phase_ == Phase::running && policies_.current(); }
   // Completes and checks the publication, and returns its cost.
   Result<size_t> prepare(Publication& publication, Extras extras);
+  // Whether an earlier publish on its channel waits.
+  bool is_behind(const Publication& publication);
   module::Ordered<> enqueue(std::unique_ptr<Request> request);
   rt::Task<Result<>> wait(rt::Cx& cx, Request& request);
   rt::Task<Result<>> announce(rt::Cx& cx);

@@ -205,12 +205,7 @@ void Router::distribute(const Audience& audience, std::span<const SharedPayload>
   // A report tells its caller that no member got the message, and the caller may publish it again.
   if (!payloads.front()->tally) feeds_.vacancies.keep(audience.vacant, payloads);
   for (const auto& [group, members] : audience.groups) {
-    for (size_t i = 0; i < payloads.size(); ++i) {
-      Feed& member = choose(members, now);
-      member.turn = ++last_turn_;
-      member.has_rivals = members.size() > 1 && member.outbox.live();
-      push(member, payloads.subspan(i, 1));
-    }
+    for (size_t i = 0; i < payloads.size(); ++i) push(take_turn(members, now), payloads.subspan(i, 1));
   }
 }
 
@@ -221,10 +216,11 @@ void Router::replay(Feed& feed, const SharedPayload& payload, MessageKind kind, 
 }
 
 Result<bool> Router::try_publish(Publication& publication, TimeNs now) {
-  rebalance(now);
   const Policy& policy = policies_.find(publication.channel);
   ASPEN_CHECK(
       authorize(policy, self_.membership, self_.record, module::Action::publish, publication.channel));
+  if (publication.ledger) return try_output(publication, policy, now);
+  rebalance(now);
   if (publication.producer != 0) return try_produce(publication, policy, now);
   const Audience all = audience(publication.channel, nullptr);
   if (must_wait(all, policy, false, now)) return false;
@@ -275,10 +271,12 @@ void Router::report_undelivered() const {
   for (const auto& [node, outbox] : outboxes_) {
     for (const auto& [subscription, feed] : outbox.feeds()) {
       const bool awaited = outbox.cut_off() || (outbox.live() && !outbox.left() && !feed.terms.keeper);
-      if (feed.queue.empty() || !awaited) continue;
+      const auto count = std::ranges::count_if(
+          feed.queue, [](const Feed::Entry& one) { return !is_recalled(*one.payload); });
+      if (count == 0 || !awaited) continue;
       report_loss(
           "closing with {} messages unacknowledged by the subscription to {:?} on node {}; they may be lost",
-          feed.queue.size(), feed.pattern, node.short_string());
+          count, feed.pattern, node.short_string());
     }
   }
   feeds_.vacancies.report_undelivered();
@@ -293,8 +291,8 @@ Result<bool> Router::flushed(uint64_t sequence, Flush level, TimeNs now) {
   const Outbox* failed = nullptr;
   const Outbox* unreached = nullptr;
   for (const auto& [node, outbox] : outboxes_) {
-    if (level != Flush::live_nodes && !feeds_.skips_silent && outbox.seems_alive() &&
-        outbox.lacks(sequence) && !ASPEN_MUTANT("channel-flush-skips-unreached")) {
+    if (!feeds_.skips_silent && outbox.seems_alive() && outbox.lacks(sequence) &&
+        !ASPEN_MUTANT("channel-flush-skips-unreached")) {
       // For a reliable subscription it waits as long as the node lives.
       if (outbox.live() && !outbox.out_of_reach(now)) return false;
       unreached = &outbox;
@@ -303,7 +301,6 @@ Result<bool> Router::flushed(uint64_t sequence, Flush level, TimeNs now) {
     if (outbox.live()) return false;
     failed = &outbox;
   }
-  if (level == Flush::live_nodes) return true;
   if (unreached != nullptr && failed == nullptr) {
     warn_of_conflict(feeds_.release, defaults::kSilentSubscribers,
                      "a flush fails for a subscriber out of reach");

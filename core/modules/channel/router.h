@@ -20,6 +20,8 @@ struct Publication {
   uint64_t producer = 0;
   bool snapshot = false;                              // the one message replaces the producer's snapshot
   std::vector<std::shared_ptr<Payload>> packed = {};  // instead of `messages`: from a PayloadArena
+  std::shared_ptr<Ledger> ledger = {};                // requires one message, with a stamp
+  bool may_repeat = false;                            // an earlier host of the daemon may have published it
 
   size_t cost() const;
 };
@@ -37,9 +39,9 @@ struct Producer {
   void charge(size_t bytes, TimeNs now);
 };
 
-// `live_nodes` ignores failures; `handled` also waits for reliable groups' acknowledgements.
+// `handled` also waits for reliable groups' acknowledgements.
 // `handled_by_all` includes the groups whose last member has just closed.
-enum class Flush : uint8_t { live_nodes, received, handled, handled_by_all };
+enum class Flush : uint8_t { received, handled, handled_by_all };
 
 class Router {
  public:
@@ -80,6 +82,12 @@ class Router {
   Result<Producer*> producer(uint64_t id);
   std::vector<ConsumerInfo> consumers(const Producer& producer, TimeNs now);
 
+  // For ledgers. A group is known while it has a member, or messages wait for its next one.
+  const Feed* find(const Receiver& receiver);
+  bool knows(const ReliableGroup& group) const;
+  void expect(const ReliableGroup& group);
+  void note_recall() { feeds_.changed = has_recalled_ = true; }
+
   // The nodes whose outbox was filled, changed or removed since the last call.
   std::set<NodeId> take_changed() { return std::exchange(changed_, {}); }
   Outbox* find(const NodeId& node);
@@ -109,11 +117,16 @@ class Router {
 
   // router_groups.cc
   Feed& choose(const std::vector<Feed*>& members, TimeNs now) const;
+  Feed& take_turn(const std::vector<Feed*>& members, TimeNs now);
   Feed* successor(const std::string& group, const Payload& payload, TimeNs now) const;
   void move_untold(TimeNs now);
   void redeliver(TimeNs now);
   void expire_orphans(TimeNs now);
   Result<bool> orphans_flushed(uint64_t sequence, bool handled);
+
+  // router_outputs.cc
+  Result<bool> try_output(Publication& publication, const Policy& policy, TimeNs now);
+  void pay_debts(Ledger& ledger, const SharedPayload& output, TimeNs now);
 
   // router_producers.cc
   Result<bool> try_produce(Publication& publication, const Policy& policy, TimeNs now);
@@ -133,6 +146,7 @@ class Router {
   uint64_t last_turn_ = 0;
   uint64_t last_producer_ = 0;
   bool expiring_ = false;
+  bool has_recalled_ = false;  // messages that wait for a member
 };
 
 }  // namespace aspen::channel

@@ -23,6 +23,13 @@ Feed& Router::choose(const std::vector<Feed*>& members, TimeNs now) const {
   return *best;
 }
 
+Feed& Router::take_turn(const std::vector<Feed*>& members, TimeNs now) {
+  Feed& member = choose(members, now);
+  member.turn = ++last_turn_;
+  member.has_rivals = members.size() > 1 && member.outbox.live();
+  return member;
+}
+
 Feed* Router::successor(const std::string& group, const Payload& payload, TimeNs now) const {
   // A closed producer keeps its conditions, but has no consumer limit: it admits nobody any more.
   ProducerOptions conditions = payload.producer ? *payload.producer : ProducerOptions();
@@ -65,6 +72,10 @@ void Router::move_untold(TimeNs now) {
 
 // A failed member keeps its messages while there is no other, so that it gets no duplicates if it returns.
 void Router::redeliver(TimeNs now) {
+  if (std::exchange(has_recalled_, false)) {
+    std::erase_if(feeds_.orphans, [](const Orphan& one) { return is_recalled(*one.payload); });
+    feeds_.vacancies.drop_recalled();
+  }
   for (auto& [node, outbox] : outboxes_) {
     if (outbox.live()) continue;
     for (const auto& [subscription, feed] : outbox.feeds()) {
@@ -105,11 +116,11 @@ void Router::redeliver(TimeNs now) {
 void Router::expire_orphans(TimeNs now) {
   feeds_.dropped += feeds_.vacancies.expire(now);
   size_t bytes = 0;
-  for (const Orphan& orphan : feeds_.orphans) bytes += orphan.payload->cost();
+  for (const Orphan& orphan : feeds_.orphans) bytes += orphan_cost(*orphan.payload);
   for (; !feeds_.orphans.empty(); feeds_.orphans.pop_front()) {
     const Orphan& oldest = feeds_.orphans.front();
     if (bytes <= kOrphanBytesMax && now - oldest.since < kFailedWindowTime) break;
-    bytes -= oldest.payload->cost();
+    bytes -= orphan_cost(*oldest.payload);
     ++feeds_.dropped;
     const std::string what = fmt::format("queue group {} lost messages while it had no member",
                                          quoted(oldest.group, module::kNameBytesMax));

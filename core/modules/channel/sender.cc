@@ -104,7 +104,7 @@ void Sender::connect(Outbox& outbox) {
     timer_.arm(connect_at_);
     on_change_();
   });
-  outbox.attach(connection->membership());
+  outbox.attach(connection->membership(), connection->version(module::kChannel).value_or(0));
   send(codec::encode(Open{context_.identity.session, outbox.session(), router_.self().record.tags}));
 }
 

@@ -329,11 +329,11 @@ void Subscriber::close(uint64_t id) {
   Subscription* subscription = find(id);
   if (subscription == nullptr) return;
   report_missed(*subscription);
-  if (const size_t count = stranded(subscription->inbox); count > 0) {
+  if (const size_t count = stranded(subscription->inbox); count > subscription->inbox.copies()) {
     report_loss(
         "the subscription to {:?} closed with {} unacknowledged messages whose publisher is gone, "
         "so no other member of its queue group gets them; {}",
-        subscription->offer.name, count,
+        subscription->offer.name, count - subscription->inbox.copies(),
         subscription->drained ? "give it longer to drain, or use a queue" : "drain it first");
   }
   for (const Origin& origin : subscription->inbox.close()) owe_ack(origin).insert(id);

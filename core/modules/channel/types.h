@@ -15,7 +15,16 @@ namespace aspen::channel {
 enum class DeliveryClass : uint8_t { automatic = 0, lossy = 1, ordered = 2, reliable = 3 };
 // `automatic` blocks until the subscription is frozen, and then drops the oldest.
 enum class Overflow : uint8_t { automatic = 0, block = 1, drop_oldest = 2, drop_newest = 3, disconnect = 4 };
-enum class MessageKind : uint8_t { live = 0, retained = 1, snapshot = 2, redelivered = 3 };
+// The last two are only on the wire, for outputs that continue those of a daemon's earlier host. A `repeated`
+// one may have reached another subscription before.
+enum class MessageKind : uint8_t {
+  live = 0,
+  retained = 1,
+  snapshot = 2,
+  redelivered = 3,
+  resumed = 4,
+  repeated = 5
+};
 
 // Where a channel's messages go besides the publisher's subnet: everywhere, nowhere, to the subnets above it,
 // or to those that the policy lists.
@@ -29,7 +38,7 @@ inline bool sheds(Overflow overflow) {
 // Tags that a node must have; one that starts with `!` it must not have.
 using TagCondition = std::vector<std::string>;
 
-// Names an output of a daemon. A subscription drops a message unless `sequence` rises per daemon and life.
+// Names an output of a daemon. `sequence` rises per daemon and life; see stamps.h.
 struct Stamp {
   std::string daemon;
   uint64_t life = 0;
@@ -41,6 +50,18 @@ struct Stamp {
     field("life", self.life);
     field("sequence", self.sequence);
     field("cause", self.cause, {.max = kCauseBytesMax});
+  }
+};
+
+// Outputs of one daemon that a subscription may lack, and that are no longer kept for it.
+struct Missed {
+  uint64_t count = 0;
+  uint64_t through = 0;  // the sequence of the last one
+
+  void add(const Missed& more) { *this = {count + more.count, std::max(through, more.through)}; }
+  static void fields(auto& self, auto& field) {
+    field("count", self.count);
+    field("through", self.through);
   }
 };
 

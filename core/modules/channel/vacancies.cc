@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/loss.h"
+#include "core/modules/channel/ledger.h"
 
 namespace aspen::channel {
 namespace {
@@ -42,16 +43,28 @@ Vacancies::Groups Vacancies::match(std::string_view channel) const {
   return groups;
 }
 
+std::vector<std::string> Vacancies::patterns(const std::string& group) const {
+  std::vector<std::string> found;
+  for (auto it = places_.lower_bound({group, ""}); it != places_.end() && it->first.first == group; ++it)
+    found.push_back(it->first.second);
+  return found;
+}
+
+void Vacancies::drop_recalled() {
+  for (auto& [group, backlog] : backlogs_)
+    std::erase_if(backlog.messages, [](const auto& kept) { return is_recalled(*kept.first); });
+}
+
 void Vacancies::keep(const Groups& groups, std::span<const SharedPayload> payloads) {
   for (const auto& [group, until] : groups) {
     Backlog& backlog = backlogs_[std::string(group)];
     for (const SharedPayload& payload : payloads) {
-      if (bytes_ + payload->cost() > kOrphanBytesMax) {
+      if (bytes_ + orphan_cost(*payload) > kOrphanBytesMax) {
         ++backlog.dropped;
         group_with_loss_ = group;
         continue;
       }
-      bytes_ += payload->cost();
+      bytes_ += orphan_cost(*payload);
       backlog.messages.emplace_back(payload, until);
     }
   }
@@ -62,7 +75,7 @@ void Vacancies::hand_out(const std::function<bool(const std::string&, const Shar
     if (!std::exchange(backlog.joined, false)) continue;
     for (auto& [payload, until] : std::exchange(backlog.messages, {})) {
       if (take(group, payload)) {
-        bytes_ -= payload->cost();
+        bytes_ -= orphan_cost(*payload);
       } else {
         backlog.messages.emplace_back(std::move(payload), until);
       }
@@ -79,7 +92,7 @@ size_t Vacancies::expire(TimeNs now) {
   size_t dropped = 0;
   for (auto& [group, backlog] : backlogs_) {
     for (auto& kept = backlog.messages; !kept.empty() && kept.front().second <= now; kept.pop_front()) {
-      bytes_ -= kept.front().first->cost();
+      bytes_ -= orphan_cost(*kept.front().first);
       ++backlog.dropped;
       group_with_loss_ = group;
     }

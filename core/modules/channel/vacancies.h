@@ -27,6 +27,8 @@ class Vacancies {
   void on_left(const std::string& group, const std::string& pattern);
   void on_joined(const std::string& group);
   Groups match(std::string_view channel) const;
+  std::vector<std::string> patterns(const std::string& group) const;
+  void drop_recalled();
   void keep(const Groups& groups, std::span<const SharedPayload> payloads);
   // Offers `take` the messages of the groups that have a new member.
   void hand_out(const std::function<bool(const std::string& group, const SharedPayload&)>& take);

@@ -80,6 +80,7 @@ rt::Task<Result<Info>> Control::spawn(rt::Cx& cx, Record record, std::optional<N
           return stored.record.nonce == record.nonce && pattern.empty();
         });
       }
+      if (on) co_await pin(cx, *on);
       co_return spawned;
     }
     const Error& error = spawned.error();
@@ -298,6 +299,13 @@ rt::Task<Result<Migrated>> Control::migrate_once(rt::Cx& cx, std::optional<NodeI
                 fmt::format("the deadline passed, waiting for {}: {}", label(name_), retry->reason))));
     }
   }
+}
+
+rt::Task<void> Control::pin(rt::Cx& cx, NodeId host) {
+  const Result<> pinned =
+      co_await module::run_step(cx, [&](rt::Cx& task) { return storage_.pin(task, host); });
+  if (!pinned)
+    log(LogLevel::warn, "{} is not pinned to its host: {:?}", label(name_), pinned.error().message);
 }
 
 // Needs no host: removing the owner fences the instance, and its host then destroys it.

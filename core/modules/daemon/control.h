@@ -29,6 +29,8 @@ class Control {
   rt::Task<Result<>> retry(rt::Cx& cx, uint64_t id);
   // Without `to`, or with `or_other`, it tries further hosts if the daemon cannot start on one.
   rt::Task<Result<Migrated>> migrate(rt::Cx& cx, std::optional<NodeId> to, bool or_other = false);
+  // Balancing is to leave the daemon on that host. A failure is only logged.
+  rt::Task<void> pin(rt::Cx& cx, NodeId host);
   rt::Task<Result<>> stop(rt::Cx& cx);
   rt::Task<Result<Statistics>> inspect(rt::Cx& cx);
   rt::Task<Result<Certificate>> certificate(rt::Cx& cx);

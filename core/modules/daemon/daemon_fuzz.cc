@@ -1,6 +1,7 @@
 // Decodes the input as a daemon message and as a stored row, and gives what is valid to an Inbox.
 #include <cstdlib>
 
+#include "core/modules/channel/router.h"
 #include "core/modules/daemon/actors/actor_storage.h"
 #include "core/modules/daemon/event_headers.h"
 #include "core/modules/daemon/followed_log.h"
@@ -39,6 +40,16 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   }
 
   if (!bytes.starts_with(subscription_name(Bytes(bytes)))) std::abort();
+
+  if (auto progress = codec::decode<Progress>(bytes, "input")) {
+    const channel::PolicyTable policies;
+    const mesh::Peer self;
+    channel::Router router(policies, self);
+    channel::Ledger ledger(router, progress->debts);
+    ledger.debts_of(progress->doubtful);
+    progress->debts = ledger.debts();
+    if (!codec::decode<Progress>(codec::encode(*progress), "output")) std::abort();
+  }
 
   Inbox inbox(1);
   if (auto checkpoint = codec::decode<Checkpoint>(bytes, "input")) {

@@ -8,7 +8,7 @@
 #include "core/modules/daemon/daemon_gauges.h"
 #include "core/modules/daemon/followed_log.h"
 #include "core/modules/daemon/placement/drainer.h"
-#include "core/modules/daemon/placement/edit.h"
+#include "core/modules/daemon/placement/placer.h"
 #include "core/modules/daemon/sender.h"
 #include "core/modules/daemon/server.h"
 #include "core/modules/daemon/signing/notary.h"
@@ -40,7 +40,7 @@ class DaemonModule final : public Daemons, public module::Inspected {
   std::vector<net::Subprotocol> subprotocols() override {
     net::Subprotocol protocol;
     protocol.id = module::kDaemon;
-    protocol.version_max = kKeptWorkVersion;
+    protocol.version_max = kProgressVersion;
     protocol.on_stream = [this](net::Stream& stream) {
       services_.links.accept(stream, std::bind_front(&Server::handle, &server_));
     };
@@ -88,6 +88,9 @@ class DaemonModule final : public Daemons, public module::Inspected {
   rt::Task<Result<uint64_t>> register_host(rt::Cx& cx, std::string kind, KindOptions options) override {
     ASPEN_CO_CHECK(module::check_name("daemon kind", kind));
     ASPEN_CO_CHECK(check_kind_names(options.names));
+    if (options.compatible.size() > kCompatibleVersionsMax)
+      co_return aspen::fail(Code::LIMIT_EXCEEDED, "`compatible` has {} versions; at most {}",
+                            options.compatible.size(), kCompatibleVersionsMax);
     ASPEN_CO_CHECK(membership().require_some(crypto::Permission::daemon));
     if (options.is_signed) {
       const std::vector<Bytes> prefixes = membership().prefixes(crypto::Permission::daemon);
@@ -206,7 +209,10 @@ class DaemonModule final : public Daemons, public module::Inspected {
   rt::Task<Result<Migrated>> migrate(rt::Cx& cx, std::string name, std::optional<NodeId> to,
                                      uint64_t life) override {
     ASPEN_CO_CHECK(check_daemon(membership(), name));
-    co_return co_await Control(services_, name, life).migrate(cx, to);
+    Control control(services_, name, life);
+    ASPEN_CO_TRY(const Migrated moved, co_await control.migrate(cx, to));
+    if (to) co_await control.pin(cx, *to);
+    co_return moved;
   }
 
   rt::Task<Result<>> stop_daemon(rt::Cx& cx, std::string name, uint64_t life) override {
@@ -325,6 +331,9 @@ class DaemonModule final : public Daemons, public module::Inspected {
       };
       if (hosts.empty() || (stored.record.policy.is_signed() && std::ranges::none_of(hosts, signs)))
         info.problem = fmt::format("{} cannot start: {}", label(name), why_unhosted(stored));
+      ASPEN_CO_TRY(const std::string conflict,
+                   co_await services_.placer->version_conflict(cx, name, stored.record));
+      if (!conflict.empty()) info.problem = fmt::format("{} waits: {}", label(name), conflict);
     }
     for (const auto& [pattern, authority] : stored.authorities) {
       if (!info.problem.empty() || !authority.is_revoked(services_.authors)) continue;

@@ -1,6 +1,7 @@
 #include "core/modules/daemon/host.h"
 
 #include "core/base/crc32c.h"
+#include "core/base/defaults_gen.h"
 #include "core/base/utf8.h"
 #include "core/module/peer_table.h"
 #include "core/module/usage.h"
@@ -27,6 +28,13 @@ Result<uint64_t> Host::add_kind(const std::string& kind, KindOptions options) {
   const mesh::Offer offer = to_offer(kind, options);
   ASPEN_CHECK(services_.mesh.offer(offer));
   offers_[kind] = {offer};
+  if (guards_versions()) {
+    const mesh::Offer guard{offer.kind, kind, codec::encode(VersionGuard{options.compatible})};
+    const Result<> offered = services_.mesh.offer(guard);
+    if (!offered) withdraw(kind);
+    ASPEN_CHECK(offered);
+    offers_[kind].guard = guard;
+  }
   queues_[++last_registration_] = std::make_shared<WorkQueue>(kind, std::move(options));
   // The new code may succeed where the old failed.
   for (auto& [name, failure] : failures_) failure.retry_at = 0;
@@ -68,7 +76,16 @@ bool Host::begin_retiring(uint64_t registration) {
   return true;
 }
 
+bool Host::guards_versions() const {
+  return std::string_view(services_.node.defaults.value(defaults::kOtherVersions)) == "refuse";
+}
+
+bool Host::has_crashed(const std::string& kind) const {
+  return std::ranges::any_of(crashed_, [&](const auto& one) { return one.second == kind; });
+}
+
 void Host::withdraw(const std::string& kind) {
+  if (const auto& guard = offers_.at(kind).guard) services_.mesh.withdraw(*guard);
   services_.mesh.withdraw(offers_.extract(kind).mapped().offer);
 }
 
@@ -161,6 +178,8 @@ Result<std::shared_ptr<Instance>> Host::start(Instance::Start how, const std::st
   ASPEN_ASSERT(!instances_.contains(name));
   ASPEN_CHECK(check_daemon(services_.node.identity.membership, name));
   std::shared_ptr<WorkQueue> work = queue_of(from.record.kind);
+  if (how == Instance::Start::restart && retiring(from.record.kind))
+    work = queue(retiring_.at(from.record.kind));
   if (!work) {
     return fail(Code::NOT_FOUND, "node {} has not registered the daemon kind {}",
                 services_.id().short_string(), aspen::quoted(from.record.kind, module::kNameBytesMax));
@@ -173,6 +192,12 @@ Result<std::shared_ptr<Instance>> Host::start(Instance::Start how, const std::st
   }
   if (const Result<> offered = check_offered(work->options().names, name); !offered)
     return fail(offered.error().code, "node {} {}", services_.id().short_string(), offered.error().message);
+  if (how != Instance::Start::restart) from.record.reads = {snapshot_version(from.record)};
+  const Result<> understood =
+      check_understands(from.record.reads, work->version(), work->options().compatible);
+  if (!understood && guards_versions())
+    return fail(understood.error().code, "node {} {}", services_.id().short_string(),
+                understood.error().message);
   // In a stored authority, only the last principal is certain.
   Share share = kMembersShare;
   if (const auto own = from.authorities.find(""); own != from.authorities.end()) {
@@ -204,6 +229,7 @@ void Host::ended(const Instance& instance, const Error& why) {
     failure.delay = failure.backoff.next();
     failure.retry_at = final ? kNever : services_.node.executor.now() + failure.delay;
   }
+  if (instance.leaving() && why.code == kFenced) crashed_[name] = instance.kind();
   if (instance.failed_to_start()) avoid(instance.kind());
   schedule(name, owned ? 0 : kRetryDelayMax);
   shares_.remove(instance.share());
@@ -284,7 +310,9 @@ rt::Task<Result<>> Host::run_scheduled(rt::Cx& cx) {
     const std::string name = scheduled_by_time_.extract(scheduled_by_time_.begin()).value().second;
     scheduled_.erase(name);
     const auto entry = reconciling_.insert(name);
+    const bool had_crashed = crashed_.contains(name);
     const Result<> done = co_await reconcile(cx, name);
+    if (had_crashed && done) crashed_.erase(name);
     reconciling_.erase(entry);
     if (!done) schedule(name, done.error().retryable() ? kRetryDelayMax : kRestartDelayMin);
   }
@@ -371,8 +399,15 @@ rt::Task<Result<>> Host::adopt(rt::Cx& cx, std::string name, Stored stored) {
     if (record.phase == Phase::running) failures_.erase(name);
     co_return Result<>();
   }
-  if (!queue_of(record.kind)) co_return Result<>();
-  DurationNs delay = owner ? 0 : services_.placer->claim_delay(name, stored);
+  // A closing host may be the last one that can replay the log. So it restarts and saves what crashed here.
+  const bool rescues =
+      !owner && retiring(record.kind) && crashed_.contains(name) && record.host == services_.id();
+  if (!queue_of(record.kind) && !rescues) co_return Result<>();
+  if (!owner) {
+    ASPEN_CO_TRY(record.reads, co_await services_.storage(name).reads_of_restart(cx, record));
+    if (find(name)) co_return Result<>();
+  }
+  DurationNs delay = owner || rescues ? 0 : services_.placer->claim_delay(name, stored);
   // Otherwise the daemon has run since, or an operator wants another try.
   if (owner || record.failure)
     delay = failure.retry_at == kNever ? kNever : std::max(delay, failure.retry_at - cx.now());

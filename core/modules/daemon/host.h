@@ -21,6 +21,8 @@ class Host {
   // Takes no further daemons of the kind. False if the registration is removed or retiring already.
   bool begin_retiring(uint64_t registration);
   bool retiring(const std::string& kind) const { return retiring_.contains(kind); }
+  // Whether a daemon of the kind has crashed here, and this host has yet to look at its restart.
+  bool has_crashed(const std::string& kind) const;
   // Has placement prefer other hosts of the kind for a while.
   void avoid(const std::string& kind);
   std::vector<uint64_t> registrations() const;
@@ -57,10 +59,12 @@ class Host {
 
   struct Offered {
     mesh::Offer offer;
+    std::optional<mesh::Offer> guard = {};
     rt::Backoff avoid_time{kAvoidTimeMin, kAvoidTimeMax};
     bool avoided = false;
   };
 
+  bool guards_versions() const;
   void withdraw(const std::string& kind);
   void set_avoided(const WorkQueue& work, bool avoided);
   std::shared_ptr<WorkQueue> queue_of(const std::string& kind) const;
@@ -86,7 +90,8 @@ class Host {
   std::map<std::string, std::shared_ptr<Instance>> instances_;
   ShareCounts shares_;  // of the instances
   std::multiset<std::string> reconciling_;
-  std::map<std::string, Failure> failures_;  // of daemons that wait for a restart
+  std::map<std::string, Failure> failures_;     // of daemons that wait for a restart
+  std::map<std::string, std::string> crashed_;  // the kinds of those daemons
   uint64_t last_registration_ = 0;
   uint64_t last_instance_ = 0;
   TimeNs scan_until_ = 0;        // 0: not scanning

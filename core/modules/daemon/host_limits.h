@@ -21,4 +21,11 @@ inline DurationNs host_lease_ttl() {
          kSecond;
 }
 
+// For the constructor, and for `restore` from the last part of the state that it has got.
+inline DurationNs restore_time_max() {
+  return static_cast<DurationNs>(
+             limit_setting(LimitSetting::daemon_restore_seconds, kRestoreTimeMax / kSecond)) *
+         kSecond;
+}
+
 }  // namespace aspen::daemon

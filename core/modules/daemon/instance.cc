@@ -2,7 +2,7 @@
 
 #include "core/base/loss.h"
 #include "core/base/printable.h"
-#include "core/module/disk.h"
+#include "core/kv_service/named_store.h"
 #include "core/modules/daemon/followed_log.h"
 #include "core/modules/daemon/model_events.h"
 
@@ -23,7 +23,6 @@ Instance::Instance(Services& services, module::Lease& lease, std::shared_ptr<Wor
       alarm_(services.node.executor, [this] { arm_timers(); }),
       outcome_timer_(services.node.executor, [this] { commit_inputs(); }),
       event_timer_(services.node.executor, [this] { check_event_time(); }),
-      checkpoint_timer_(services.node.executor, [this] { consider_checkpoint(); }),
       watchdog_(services.node.executor, [this] { report(); }),
       tasks_(services.node.background) {}
 
@@ -33,7 +32,7 @@ void Instance::start(Start how, Ended ended) {
   // The inputs stay accepted. Their senders learn why they wait, and send them again.
   storage_.on_disk_full = [this](const Error& refusal) {
     core_.inbox.abandon(refusal.message);
-    if (saving_) saving_->refusal = module::is_disk_full(refusal) ? "the disk is full" : refusal.message;
+    checkpoints_.note_refusal(refusal);
     report();
   };
   if (how == Start::standby) migration_ = from_.record.migration;
@@ -50,9 +49,10 @@ void Instance::end(const Error& why) {
   }
   ended_ = why;
   tasks_.cancel();
-  for (rt::Timer* timer : {&alarm_, &outcome_timer_, &event_timer_, &checkpoint_timer_, &watchdog_})
+  for (rt::Timer* timer : {&alarm_, &outcome_timer_, &event_timer_, &checkpoints_.timer(), &watchdog_})
     timer->disarm();
   shared_turn_.reset();
+  deliveries_.close();
   if (last_reply_) core_.inbox.finish(std::move(*last_reply_));
   core_.inbox.abandon(why.message);
   queue_->destroy(owner_.instance, name_);
@@ -83,7 +83,8 @@ rt::Task<Result<>> Instance::wait_running(rt::Cx& cx) {
 }
 
 void Instance::unreserve() {
-  if (std::exchange(migrating_, false) && !closing_) core_.set_gate(Processor::kOpen);
+  if (migrating_ && !holding()) core_.set_gate(Processor::kOpen);
+  if (std::exchange(migrating_, false) && !closing_ && !leaving_) deliveries_.resume();
   reserved_ = false;
   advance();
 }
@@ -110,7 +111,7 @@ rt::Task<Result<>> Instance::run(rt::Cx& cx) {
   pause_ = cx.now() - acquire_began_;
   core_.defer_timers();
   feed_.open(from_.record.restart_epoch);
-  start_deliveries();
+  deliveries_.start();
   commit_inputs();
   if (how_ == Start::standby)
     ASPEN_CO_CHECK(co_await storage_.update(cx, owner_, [this](Record& record) {
@@ -124,7 +125,7 @@ rt::Task<Result<>> Instance::run(rt::Cx& cx) {
 }
 
 rt::Task<Result<>> Instance::acquire(rt::Cx& cx, Stored from, Phase phase) {
-  ASPEN_CO_CHECK(apply_signing_option(from.record, cx.env()));
+  if (queue_->options().is_signed) ASPEN_CO_CHECK(mark_signed(name_, from.record, cx.env()));
   stage_ = Stage::acquiring;
   ASPEN_INSTANCE_EVENT("decide {} {}", from.revision, how_ == Start::standby ? migration_ : 0);
   ASPEN_CO_TRY(lease_id_, co_await lease_.get(cx));
@@ -138,11 +139,14 @@ rt::Task<Result<>> Instance::acquire(rt::Cx& cx, Stored from, Phase phase) {
   const Notes before = from.record.notes;
   Notes& next = from.record.notes;
   next.epoch = owner_.epoch;
-  next.paused = false;
+  next.paused &= how_ == Start::restart;  // until it processes the log
   next.copy = {};
   next.waits_for.clear();
   if (next.trouble != Trouble::diverged) next.trouble = Trouble::none;
-  if (phase != Phase::recovering) next.version = version();
+  if (phase != Phase::recovering) {
+    next.version = version();
+    if (Divergence foreign = note_foreign_reads(); foreign.position != 0) next.tolerated = std::move(foreign);
+  }
   if (!next.state_version) next.state_version = version();
   acquire_began_ = cx.now();
   ASPEN_CO_TRY(from.life, co_await storage_.acquire(cx, from, owner_, lease_id_, how_ == Start::spawn));
@@ -155,7 +159,10 @@ rt::Task<Result<>> Instance::acquire(rt::Cx& cx, Stored from, Phase phase) {
 
 rt::Task<Result<>> Instance::update(rt::Cx& cx, std::function<void(Record&)> change) {
   ASPEN_CO_CHECK(co_await storage_.update(cx, owner_, change));
+  const uint64_t delivered = from_.record.delivered;
   change(from_.record);
+  from_.record.delivered = delivered;  // more may have arrived since the write
+  from_.record.progress.clear();
   active_at_ = cx.now();
   co_return Result<>();
 }
@@ -169,20 +176,15 @@ Work Instance::work(WorkKind kind, Bytes data) const {
           .share = share_};
 }
 
-rt::Task<Result<>> Instance::prepare_shutdown(rt::Cx& cx) {
-  closing_ = true;
-  if (!owns() || leaving_) co_return Result<>();
-  // This is no death.
-  if (!serving()) co_return co_await storage_.update(cx, owner_, acquit);
-  control(EventKind::shutdown);
-  log_until_ = kNever;
-  // A full disk may refuse the last inputs.
-  std::ignore = co_await within(cx, kRecheckPeriod, [this](rt::Cx& task) { return wait_durable(task); });
-  core_.pause();
-  if (core_.gate() > from_.record.checkpoint.position && !ASPEN_MUTANT("daemon-closes-unsaved") &&
-      !co_await save(cx))
-    ASPEN_CO_CHECK(co_await store_outcomes(cx));
-  co_return co_await until(cx, [this] { return controls_ == 0; });
+// A daemon of a restored store reuses the original's life and numbers, which subscribers would take for
+// repetitions. So it masks the life in its stamps. It masks those that it receives too, and so still knows
+// the repetitions of the daemons that were restored with it.
+uint64_t Instance::life_mask() const {
+  const module::StoreName* store = services_.node.named;
+  if (store == nullptr) return 0;
+  const uint64_t first = node::first_revision_of_store(store->id);
+  if (life() >= first && life() < first + node::kNamedRevisionsApart) return 0;
+  return first / node::kNamedRevisionsApart * node::kNamedRevisionsEnd;
 }
 
 rt::Task<Result<uint64_t>> Instance::open_subscription(rt::Cx& cx, std::string pattern) {
@@ -255,7 +257,7 @@ rt::Task<Result<uint32_t>> Instance::await_allowance(rt::Cx& cx) {
   };
   const auto allowance = [this, before = processed()] {
     // The migration of a paused daemon waits until its messages are logged.
-    const size_t earned = migrating_ && core_.gate() != Processor::kOpen
+    const size_t earned = (migrating_ || parked_) && core_.gate() != Processor::kOpen
                               ? 2 * kFeedBacklogEvents
                               : (processed() - before) / subscriptions_.size();
     return static_cast<uint32_t>(feed_.allowance(earned));

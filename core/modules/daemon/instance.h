@@ -18,11 +18,8 @@
 
 #include "core/module/lease.h"
 #include "core/modules/daemon/blame.h"
-#include "core/modules/daemon/chunker.h"
+#include "core/modules/daemon/checkpoints.h"
 #include "core/modules/daemon/feed.h"
-#include "core/modules/daemon/processor.h"
-#include "core/modules/daemon/services.h"
-#include "core/modules/daemon/work_queue.h"
 #include "core/rt/idle_time.h"
 
 namespace aspen::daemon {
@@ -44,7 +41,7 @@ class Instance : public std::enable_shared_from_this<Instance> {
   void control(EventKind kind);
   Statistics statistics() const { return core_.statistics(now()); }
   // None unless it is signed, has its tenure and has replayed its log.
-  std::optional<Summary> summary() const;
+  std::optional<Summary> summary() const { return signer_.summary(); }
 
   // These fail with the reason for end().
   rt::Task<Result<>> wait_running(rt::Cx& cx);
@@ -54,14 +51,21 @@ class Instance : public std::enable_shared_from_this<Instance> {
   rt::Task<Result<>> signal(rt::Cx& cx, EventKind kind, std::string source, Bytes data, uint64_t session,
                             uint64_t sequence);
   // Sends the `shutdown` event, takes no further events, and stores a checkpoint that leaves nothing to
-  // replay.
-  rt::Task<Result<>> prepare_shutdown(rt::Cx& cx);
+  // replay. With `moves`, another host will continue the daemon.
+  rt::Task<Result<>> prepare_shutdown(rt::Cx& cx, bool moves);
+  // For a closing host: stores a checkpoint and processes nothing beyond it, so that the daemon can wait for
+  // its migration with nothing to replay. A further call first processes what has arrived meanwhile.
+  rt::Task<Result<>> park(rt::Cx& cx);
+  bool parked() const { return parked_; }
+  // Whether an input or a timer waits for a parked instance.
+  bool has_waiting_work() const;
   // Stores a new checkpoint.
-  rt::Task<Result<>> save(rt::Cx& cx);
+  rt::Task<Result<>> save(rt::Cx& cx) { return checkpoints_.save(cx); }
   // For the source of a migration, which logs its inputs until unreserve(). snapshot() begins a checkpoint
   // and wait_checkpoint() awaits its storage. With `pause`, the program gets no input beyond that checkpoint.
   rt::Task<Result<>> snapshot(rt::Cx& cx, bool pause);
-  rt::Task<Result<>> wait_checkpoint(rt::Cx& cx);
+  rt::Task<Result<>> wait_checkpoint(rt::Cx& cx) { return checkpoints_.wait(cx); }
+  Deliveries& deliveries() { return deliveries_; }
   // Stores the outcomes of the inputs that are processed now.
   rt::Task<Result<>> store_outcomes(rt::Cx& cx);
   // While its replayed event calls `callee`. Fails once that one's replay waits for this one.
@@ -102,20 +106,30 @@ class Instance : public std::enable_shared_from_this<Instance> {
   // Empty unless it is stuck.
   std::string why_stuck() const;
   bool closing() const { return closing_; }
+  // It will process nothing beyond the processor's gate.
+  bool holding() const { return closing_ || parked_; }
+  bool migrating() const { return migrating_; }
+  bool leaving() const { return leaving_; }
+  bool owns() const { return stage_ >= Stage::acquired && !ended_; }
+  bool runs_freely() const { return stage_ == Stage::running && serving() && !reserved_ && !holding(); }
   // The migration for which it stands by, or 0.
   uint64_t migration() const { return migration_; }
 
   bool pause_was_wasted = false;  // a migration's target kept it paused, and then failed
 
+  // For its parts.
+  bool is_revoked(const std::string& pattern = {}) const;
+  Result<> authorize_output(const Destination& to) const;
+  uint64_t life_mask() const;
+  // Whether it is a log's record beyond this instance's position.
+  bool is_unread(const Input& input) const;
+  Error raised(Callback callback, const Error& error) const;
+  rt::Task<Result<>> probe(rt::Cx& cx, Callback callback, uint64_t position, module::Ordered<> body);
+  void end_probes() { shared_turn_.reset(); }
+  void report();
+
  private:
-  struct Saving {
-    CheckpointId id;
-    Chunker chunks = {};
-    Result<> outcome = {};
-    bool answered = false;
-    std::string refusal = {};  // by a full disk or a quota
-    std::vector<Mark> outlived = {};
-  };
+  friend class InstancePart;
 
   // instance.cc: starting and ending.
   void launch(const char* name, module::Ordered<> body);  // a task whose failure ends the instance
@@ -135,7 +149,6 @@ class Instance : public std::enable_shared_from_this<Instance> {
   const Settings& settings() const { return from_.record.settings; }
   const Notes& notes() const { return from_.record.notes; }
   TimeNs now() const { return services_.node.executor.now(); }
-  bool owns() const { return stage_ >= Stage::acquired && !ended_; }
   bool serving() const { return owns() && stage_ >= Stage::serving && !leaving_; }
 
   // instance_logs.cc: following event logs.
@@ -145,30 +158,13 @@ class Instance : public std::enable_shared_from_this<Instance> {
   rt::Task<Result<>> check_can_follow(rt::Cx& cx, std::string pattern);
   rt::Task<Result<>> follow_log(rt::Cx& cx, size_t index);
   rt::Task<Result<>> take_records(rt::Cx& cx, size_t index, uint32_t count_max, TimeNs& taken_at);
-  // Whether it is a log's record beyond this instance's position.
-  bool is_unread(const Input& input) const;
   rt::Task<Result<bool>> will_read(rt::Cx& cx, const Input& input);
 
-  // instance_quarantine.cc: keeping and retrying failed work.
-  rt::Task<Result<bool>> keeps_work(rt::Cx& cx);
-  bool drops_failures() const;
-  rt::Task<Result<>> keep(rt::Cx& cx, std::vector<Quarantined> rows);
-  bool has_failed(uint64_t through) const;
-  rt::Task<Result<>> keep_failed(rt::Cx& cx);
-  rt::Task<Result<>> load_kept(rt::Cx& cx);
-  // `position` and `time` are those of a logged input.
-  void skip_if_kept(Input& input, uint64_t position = 0, WallNs time = 0);
+  // instance_redo.cc: retrying quarantined inputs.
   rt::Task<Result<>> prepare_volatile_redo(rt::Cx& cx, const Quarantined& row);
   rt::Task<Result<>> redo_input(rt::Cx& cx, Quarantined row);
-  rt::Task<Result<>> redo_output(rt::Cx& cx, Quarantined row);
-
-  // instance_sources.cc: the marks of sending daemons that the table has evicted.
-  rt::Task<Result<>> save_outlived(rt::Cx& cx);
-  rt::Task<Result<>> release_outlived(rt::Cx& cx);
 
   // instance_rights.cc: its authors' permissions and shares.
-  bool is_revoked(const std::string& pattern = {}) const;
-  Result<> authorize_output(const Destination& to) const;
   // Counts a message that its subscription's author may not have.
   bool refuses(const std::string& pattern, const channel::Message& message);
   void count_buffers();
@@ -186,42 +182,12 @@ class Instance : public std::enable_shared_from_this<Instance> {
   void arm_timers();
   rt::IdleWait follow_idle_time();
 
-  // instance_outputs.cc
-  void start_deliveries();
-  bool deliverable(const std::string& queue) const;
-  // Whether it can be sent in one round behind so many outputs and bytes.
-  bool fits_window(const Output& output, size_t outputs, size_t bytes) const;
-  rt::Task<Result<>> deliver(rt::Cx& cx, std::string queue);
-  rt::Task<Result<>> send_outputs(rt::Cx& cx, std::string queue);
-  rt::Task<Result<>> publish_outputs(rt::Cx& cx);
-  uint64_t life_mask() const;
-  void pop_delivered(const std::string& queue);
-  // Moves the queue's first outputs to the quarantine, up to one for each refusal.
-  rt::Task<Result<>> keep_outputs(rt::Cx& cx, std::string queue, std::vector<Error> refusals);
-  // Drops the outputs that an earlier host has moved there.
-  rt::Task<Result<>> skip_kept_outputs(rt::Cx& cx, std::string queue);
-  void note_delivered();
-  rt::Task<Result<>> record_delivered(rt::Cx& cx);
-
-  // signing/instance_signing.cc
-  Result<> apply_signing_option(Record& record, rt::Env& env) const;
-  void claim_tenure();
-  bool awaits_tenure() const { return tenure_.empty() && from_.record.policy.is_signed(); }
-  // For the queue's next round. Empty unless the daemon is signed.
-  std::vector<Bytes> sealed_causes(const std::string& queue) const;
-
-  // instance_state.cc: restoring and checkpoints.
+  // instance_restore.cc
   rt::Task<Result<>> load(rt::Cx& cx);
   rt::Task<Result<>> initialize(rt::Cx& cx, Callback callback, Work item);
   rt::Task<Result<Bytes>> read_state(rt::Cx& cx);
-  Error raised(Callback callback, const Error& error) const;
-  void consider_checkpoint();
-  void begin_checkpoint();
-  void submit_snapshot(Work item);
-  rt::Task<Result<>> probe_snapshot(rt::Cx& cx);
-  void add_state(Bytes part);
-  rt::Task<Result<Bytes>> write_state(rt::Cx& cx, Bytes part);
-  rt::Task<Result<>> write_checkpoint(rt::Cx& cx);
+  // Warns if this code has read what it is not declared to understand.
+  Divergence note_foreign_reads() const;
 
   // instance_replay.cc: reading the log, also as a standby or follower.
   rt::Task<Result<>> replay(rt::Cx& cx, uint64_t position);
@@ -239,7 +205,6 @@ class Instance : public std::enable_shared_from_this<Instance> {
   // instance_crash.cc: exits, crashes and restarts.
   rt::Task<Result<>> recover(rt::Cx& cx, Stored from);
   rt::Task<Result<>> convict(rt::Cx& cx, Callback culprit);
-  rt::Task<Result<Error>> quarantine(rt::Cx& cx, Suspect suspect, std::string reason);
   void check_event_time();
   rt::Task<Result<>> leave(rt::Cx& cx, Verdict verdict);
   rt::Task<Result<>> crash(rt::Cx& cx, Verdict verdict);
@@ -248,14 +213,12 @@ class Instance : public std::enable_shared_from_this<Instance> {
   rt::Task<Result<>> release(rt::Cx& cx, std::function<void(Record&)> change);
 
   // instance_probe.cc: naming callbacks that may kill the host.
-  rt::Task<Result<>> probe(rt::Cx& cx, Callback callback, uint64_t position, module::Ordered<> body);
   rt::Task<Result<>> name_suspect(rt::Cx& cx, Callback callback, Suspect suspect);
   rt::Task<Result<>> load_copy(rt::Cx& cx);
   rt::Task<Result<>> investigate(rt::Cx& cx);
   rt::Task<Result<>> probe_inputs(rt::Cx& cx, uint64_t last);
 
   // instance_trouble.cc: telling others what is wrong.
-  void report();
   rt::Task<Result<>> write_report(rt::Cx& cx);
   std::pair<Trouble, std::string> trouble() const;
   bool report_is_current() const;
@@ -301,35 +264,20 @@ class Instance : public std::enable_shared_from_this<Instance> {
   rt::Timer event_timer_;
   rt::IdleWait idle_ = follow_idle_time();
 
-  bool keeping_ = false;  // a write to the quarantine is under way
-  bool keeping_failed_ = false;
   std::set<uint64_t> redoing_;
-  // The quarantined inputs that a volatile daemon may get again. A record is its subscription, sequence and
-  // time; a logged input is 0, its position and its batch's time.
-  std::optional<std::set<std::tuple<uint64_t, uint64_t, WallNs>>> kept_;
-  size_t release_at_ = SenderTable::capacity();  // so many outlived marks
 
-  std::set<std::string> delivering_;
-  std::optional<std::vector<Tally::Settled>> settled_;  // by earlier hosts
-  bool recording_ = false;
-  bool claimed_tenure_ = false;
-  uint64_t inherited_ = 0;  // the end of the log at that time
-  Bytes tenure_;            // its digest, once it is stored
-
+  const Reads reads_ = from_.record.reads;
   std::optional<Result<Bytes>> initialized_;
   TimeNs initialize_by_ = 0;
   uint64_t restored_bytes_ = 0;
-  std::unique_ptr<Saving> saving_;
-  uint64_t checkpoints_ = 0;
-  rt::Timer checkpoint_timer_;
 
   Turns::Turn shared_turn_;
-  bool probes_snapshot_ = false;
   std::string waits_for_;  // the daemon that its replay has been calling for a while
   bool broke_cycle_ = false;
   bool reporting_ = false;
   rt::Timer watchdog_;
 
+  bool parked_ = false;
   bool closing_ = false;
   bool leaving_ = false;             // the program's answers no longer count
   std::optional<Reply> last_reply_;  // to the input that ended the daemon; sent by end()
@@ -337,6 +285,11 @@ class Instance : public std::enable_shared_from_this<Instance> {
   Ended on_ended_;
   rt::Notify changed_;
   TaskSet tasks_;
+
+  Signer signer_{*this};
+  Quarantine quarantine_{*this};
+  Deliveries deliveries_{*this, quarantine_, signer_};
+  Checkpoints checkpoints_{*this, *queue_, quarantine_, deliveries_};
 };
 
 }  // namespace aspen::daemon

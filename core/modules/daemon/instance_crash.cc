@@ -8,7 +8,7 @@ rt::Task<Result<>> Instance::recover(rt::Cx& cx, Stored from) {
   const std::optional<Callback> culprit = count_restart(from.record);
   ASPEN_CO_CHECK(co_await acquire(cx, std::move(from), Phase::recovering));
   if (culprit) ASPEN_CO_CHECK(co_await convict(cx, *culprit));
-  probes_snapshot_ = true;
+  checkpoints_.probe_next();
   if (how_ == Start::follower) {
     ASPEN_CO_CHECK(co_await open_gate(cx, Processor::kOpen));
   } else if (const Result<> loaded = co_await load(cx); !loaded) {
@@ -26,8 +26,9 @@ rt::Task<Result<>> Instance::recover(rt::Cx& cx, Stored from) {
   if (probes(from_.record)) ASPEN_CO_CHECK(co_await investigate(cx));
   ASPEN_CO_CHECK(co_await replay(cx, UINT64_MAX));
   // A replay of the event that differed has now agreed.
-  const bool cured = notes().tolerated.position > from_.record.checkpoint.position;
+  const bool cured = version() == 0 && notes().tolerated.position > from_.record.checkpoint.position;
   ASPEN_CO_CHECK(co_await settle(cx));
+  const Divergence foreign = note_foreign_reads();
   ASPEN_CO_CHECK(co_await update(cx, [&](Record& record) {
     record.phase = Phase::running;
     record.failure.reset();
@@ -35,10 +36,12 @@ rt::Task<Result<>> Instance::recover(rt::Cx& cx, Stored from) {
     record.suspect = {};
     record.exit_position = std::min(record.exit_position, processed());  // a volatile daemon goes back
     record.notes.version = version();
+    record.notes.paused = false;
     record.notes.unchecked = notes().unchecked;
     record.notes.accepted = notes().accepted;
     record.notes.trouble = Trouble::none;
     if (cured || core_.divergence().position != 0) record.notes.tolerated = core_.divergence();
+    if (foreign.position != 0) record.notes.tolerated = foreign;
   }));
   // Its sender will retry an input that killed the last host, and only a logged one can be found.
   if (owner_.epoch > 1) log_until_ = cx.after(kProbationTime);
@@ -55,12 +58,12 @@ rt::Task<Result<>> Instance::convict(rt::Cx& cx, Callback culprit) {
     if (suspect.attempts == kNamedByOperator) {
       // It may have finished just before the order fenced its host.
       if (!has_finished)
-        ASPEN_CO_CHECK(
-            co_await quarantine(cx, {suspect.position, 1}, "it hung, and an operator set it aside"));
+        ASPEN_CO_CHECK(co_await quarantine_.take_from_log(cx, {suspect.position, 1},
+                                                          "it hung, and an operator set it aside"));
       co_return co_await update(cx, [](Record& record) { record.suspect = {}; });
     }
     if (!has_finished || notes().accepted) {
-      ASPEN_CO_CHECK(co_await quarantine(cx, suspect, "the host died while processing it"));
+      ASPEN_CO_CHECK(co_await quarantine_.take_from_log(cx, suspect, "the host died while processing it"));
       co_return Result<>();
     }
     reason += fmt::format(" in the replay of event {}, which had succeeded before", suspect.position);
@@ -73,23 +76,6 @@ rt::Task<Result<>> Instance::convict(rt::Cx& cx, Callback culprit) {
     record.notes.problem = fmt::format("{} has exited because {}; deploy code that does not, and resume it",
                                        label(name_), reason);
   });
-}
-
-// Returns the error for the input's caller.
-rt::Task<Result<Error>> Instance::quarantine(rt::Cx& cx, Suspect suspect, std::string reason) {
-  const std::string error = fmt::format("{} crashed on event {}, which is now in its quarantine: {}",
-                                        label(name_), suspect.position, reason);
-  ASPEN_CO_TRY(const bool tallies, co_await keeps_work(cx));
-  ASPEN_CO_TRY(const bool moved,
-               co_await storage_.quarantine(cx, owner_, {.suspect = suspect, .reason = reason}, error,
-                                            tallies, drops_failures()));
-  if (moved) {
-    ++from_.record.quarantined;
-    ++services_.totals.quarantined;
-    report_loss("{} quarantined event {} after attempt {}: {:?}", label(name_), suspect.position,
-                suspect.attempts, reason);
-  }
-  co_return Result<Error>(std::in_place, code::REMOTE_ERROR, error);
 }
 
 // Only the owner decides, and a quarantine replaces the input in the log. So no replay depends on a clock.
@@ -124,7 +110,7 @@ rt::Task<Result<>> Instance::crash(rt::Cx& cx, Verdict verdict) {
   if (suspect.attempts >= settings().attempts_max) {
     Error error(code::REMOTE_ERROR, fmt::format("{} crashed: {}", label(name_), reason));
     if (verdict.logged) {
-      ASPEN_CO_TRY(error, co_await quarantine(cx, suspect, reason));
+      ASPEN_CO_TRY(error, co_await quarantine_.take_from_log(cx, suspect, reason));
     } else if (!verdict.is_call) {
       report_loss("{} is volatile, and lost event {}, which crashed it: {:?}", label(name_), position,
                   reason);
@@ -132,6 +118,9 @@ rt::Task<Result<>> Instance::crash(rt::Cx& cx, Verdict verdict) {
     last_reply_ = Reply{.error = error};
     suspect = {};
   }
+  ASPEN_CO_CHECK(co_await deliveries_.flush(cx, kCloseFlushTime));
+  // The next instance continues the outputs, unless it loses them with the state.
+  if (!settings().is_volatile) ASPEN_CO_CHECK(co_await deliveries_.hand_over(cx));
   co_return co_await release(cx, [&](Record& record) {
     record.suspect = suspect;
     mark_exited(record, ExitKind::error, reason);
@@ -143,9 +132,10 @@ rt::Task<Result<>> Instance::crash(rt::Cx& cx, Verdict verdict) {
 
 rt::Task<Result<>> Instance::exit(rt::Cx& cx, Verdict verdict) {
   last_reply_ = std::move(verdict.reply);
-  start_deliveries();
+  deliveries_.start();
   const TimeNs give_up = cx.after(kExitFlushTime);
-  while ((core_.outputs.size() > 0 || awaits_tenure() || has_failed(UINT64_MAX)) && cx.now() < give_up)
+  ASPEN_CO_CHECK(co_await deliveries_.flush(cx, kExitFlushTime));
+  while ((signer_.awaits_tenure() || quarantine_.has_failed(UINT64_MAX)) && cx.now() < give_up)
     ASPEN_CO_CHECK(co_await wait_until(cx, changed_, give_up));
   if (const std::optional<Summary> last = summary())
     std::ignore = co_await storage_.put_summary(cx, owner_, *last);
@@ -179,7 +169,7 @@ rt::Task<Result<>> Instance::release(rt::Cx& cx, std::function<void(Record&)> ch
     acquit(stored.record);
     stored.record.notes.trouble = Trouble::none;
     stored.record.failure.reset();
-    stored.record.delivered = core_.outputs.delivered();
+    deliveries_.write_to(stored.record);
     change(stored.record);
     const Result<> released = co_await storage_.release(cx, std::move(stored));
     if (released) break;

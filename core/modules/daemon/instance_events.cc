@@ -119,7 +119,7 @@ rt::Task<Result<>> Instance::write_log(rt::Cx& cx, bool with_inputs) {
     ASPEN_INSTANCE_EVENT("acknowledge {}", core_.inbox.durable());
     core_.dispatch(std::move(batch), true, now());
   }
-  if (serving()) start_deliveries();
+  if (serving()) deliveries_.start();
   advance();
   writing_ = false;
   commit_inputs();
@@ -147,19 +147,18 @@ void Instance::advance() {
     if (!item) break;
     item->instance = owner_.instance;
     if (item->kind == WorkKind::snapshot) {
-      submit_snapshot(std::move(*item));
+      checkpoints_.submit_snapshot(std::move(*item));
       continue;
     }
     queue_->submit(std::move(*item), [this](Result<Bytes> result, std::vector<Effect> effects) {
       if (!leaving_) finish(std::move(result), std::move(effects));
     });
   }
-  if (owns() && has_failed(core_.history.stored_position()) && !std::exchange(keeping_failed_, true))
-    launch("daemon quarantine", [this](rt::Cx& cx) { return keep_failed(cx); });
+  if (owns()) quarantine_.consider();
   commit_inputs();
   arm_timers();
   if (!event_timer_.armed()) check_event_time();
-  consider_checkpoint();
+  checkpoints_.consider();
   report();
   changed_.notify_all();
 }
@@ -178,7 +177,7 @@ void Instance::finish(Result<Bytes> result, std::vector<Effect> effects) {
     } else if (!verdict.reason.empty()) {
       log(LogLevel::warn, "{} {}", label(name_), printable_message(verdict.reason));
     }
-    if (has_effects && serving()) start_deliveries();
+    if (has_effects && serving()) deliveries_.start();
     return advance();
   }
   if (!owns()) {
@@ -195,13 +194,13 @@ rt::IdleWait Instance::follow_idle_time() {
     rt::Env& env = services_.node.executor.env();
     if (outcome_timer_.armed() || (event_timer_.armed() && busy_since() != kNever)) return 0;
     const bool rings = alarm_.armed() && core_.next_timer() != kNever;
-    const bool saves = checkpoint_timer_.armed() && core_.checkpoint_due() != kNever;
+    const bool saves = checkpoints_.timer().armed() && core_.checkpoint_due() != kNever;
     return std::min(rings ? core_.next_timer() - env.wall_now() : kNever,
                     saves ? core_.checkpoint_due() - env.now() : kNever);
   };
   return rt::idle_wait(services_.node.executor, "daemon", left, [this](DurationNs time) {
     core_.skip(time);
-    for (rt::Timer* timer : {&alarm_, &checkpoint_timer_}) {
+    for (rt::Timer* timer : {&alarm_, &checkpoints_.timer()}) {
       if (timer->armed()) timer->arm(now());
     }
   });

@@ -134,7 +134,7 @@ rt::Task<Result<>> Instance::follow_log(rt::Cx& cx, size_t index) {
 }
 
 rt::Task<Result<>> Instance::take_records(rt::Cx& cx, size_t index, uint32_t count_max, TimeNs& taken_at) {
-  ASPEN_CO_CHECK(co_await load_kept(cx));
+  ASPEN_CO_CHECK(co_await quarantine_.load_kept(cx));
   const std::string pattern = from_.record.subscriptions.at(index);
   const FollowedLog followed = *FollowedLog::parse(pattern);
   // After a failure it does not wait, so that the problem ends without a new record.
@@ -179,7 +179,7 @@ rt::Task<Result<>> Instance::take_records(rt::Cx& cx, size_t index, uint32_t cou
                 .missed = missed,
                 .data = std::move(record.data),
                 .headers = {{kOffsetHeader, std::to_string(record.offset)}}};
-    skip_if_kept(input);
+    quarantine_.skip_if_kept(input);
     core_.inbox.offer_own(std::move(input));
   }
   if (!records->empty()) taken_at = cx.now();

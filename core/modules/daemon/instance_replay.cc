@@ -15,6 +15,13 @@ rt::Task<Result<>> Instance::replay(rt::Cx& cx, uint64_t position) {
     ASPEN_CO_TRY(std::vector<Batch> batches, co_await storage_.read_log(cx, core_.inbox.accepted() + 1));
     permit.reset();
     if (batches.empty()) break;
+    // No host has processed these inputs, so they become this version's.
+    if (owns() && notes().paused) {
+      ASPEN_CO_CHECK(co_await update(cx, [this](Record& record) {
+        record.notes.paused = false;
+        record.notes.version = version();
+      }));
+    }
     core_.survived(batches.back().processed);
     if (owns())
       ASPEN_CO_CHECK(co_await read_outcomes(cx, batches.back().first + batches.back().inputs.size() - 1));
@@ -34,9 +41,9 @@ rt::Task<Result<>> Instance::replay_batch(rt::Cx& cx, Batch batch) {
     return core_.inbox.backlog() < kBacklogEventsMax && core_.inbox.backlog_bytes() < kBacklogBytesMax;
   }));
   if (how_ == Start::restart && settings().is_volatile) {
-    ASPEN_CO_CHECK(co_await load_kept(cx));
+    ASPEN_CO_CHECK(co_await quarantine_.load_kept(cx));
     for (size_t i = 0; i < batch.inputs.size(); ++i)
-      skip_if_kept(batch.inputs[i], batch.first + i, batch.time);
+      quarantine_.skip_if_kept(batch.inputs[i], batch.first + i, batch.time);
   }
   ASPEN_CO_CHECK(core_.inbox.replay(batch));
   ASPEN_INSTANCE_EVENT("replay {} {}", batch.first, core_.inbox.accepted());
@@ -71,7 +78,11 @@ rt::Task<Result<>> Instance::settle(rt::Cx& cx) {
   ASPEN_CO_CHECK(
       co_await until(cx, [this] { return core_.inbox.backlog() == 0 && core_.gate() == Processor::kOpen; }));
   shared_turn_.reset();
-  if (core_.settle()) {
+  // The next host may not be compatible with the same versions, and an `accept` counts once.
+  const bool is_converted = reads_.events && *reads_.events != version() &&
+                            std::ranges::count(queue_->options().compatible, *reads_.events) > 0 &&
+                            !ASPEN_MUTANT("daemon-log-mixes-versions");
+  if (core_.settle() || is_converted || notes().accepted) {
     if (notes().unchecked && how_ != Start::standby)
       log(LogLevel::info, "{} has replayed a log of an earlier release, which cannot be checked",
           label(name_));

@@ -17,7 +17,7 @@ void Instance::update_authorities(const Stored& stored) {
   authorities_revision_ = stored.read_revision;
   for (const auto& [pattern, authority] : stored.authorities) from_.authorities[pattern] = authority;
   if (!serving()) return;
-  start_deliveries();
+  deliveries_.start();
   advance();
 }
 

@@ -17,14 +17,14 @@ std::string Instance::why_stuck() const {
 std::pair<Trouble, std::string> Instance::trouble() const {
   if (std::string stuck = why_stuck(); !stuck.empty()) return {Trouble::stuck, std::move(stuck)};
   const Result<>& outcome = core_.snapshot_outcome();
-  const bool refused = saving_ && !saving_->refusal.empty();
-  if (outcome && !refused) {
+  const std::string refusal = checkpoints_.refusal();
+  if (outcome && refusal.empty()) {
     if (log_problems_.empty()) return {};
     return {Trouble::unsaved, log_problems_.begin()->second};  // earlier releases know no other kind
   }
   return {Trouble::unsaved,
           fmt::format("{} gets no new checkpoint, so correct this before its host closes: {}", label(name_),
-                      refused ? saving_->refusal : outcome.error().message)};
+                      refusal.empty() ? outcome.error().message : refusal)};
 }
 
 bool Instance::report_is_current() const {

@@ -17,6 +17,7 @@ inline constexpr size_t kInstancesMax =
     10'000;  // of one host, unless `host_daemons` is set; one lease holds so many
 
 inline constexpr size_t kKindNamesMax = 32;  // prefixes of one registration
+inline constexpr size_t kCompatibleVersionsMax = 64;
 
 // Of one host, divided among the daemons' authors. The first counts unprocessed events and undelivered
 // outputs; beyond its share a daemon can still hold kDaemonBufferBytes.
@@ -39,6 +40,8 @@ inline constexpr size_t kChainsMax = 1024;  // of one daemon; the least recently
 inline constexpr size_t kCauseBytesMax = 1024;
 inline constexpr DurationNs kDeliveredDelay = kSecond;     // until a delivery is recorded
 inline constexpr DurationNs kExitFlushTime = 5 * kSecond;  // that an exit waits for outputs
+inline constexpr DurationNs kCloseFlushTime =
+    100 * kMillisecond;  // and a closing host, which stores the rest
 
 // Signed daemons.
 inline constexpr size_t kSealDepthMax = 5;  // a cause with the longest names has room for this path
@@ -123,7 +126,7 @@ inline constexpr size_t kFailingLogBytesMax = 32U << 20;
 
 // A new leader of the store restarts every lease, so failover can take an election plus kLeaseTtl.
 inline constexpr DurationNs kLeaseTtl = 4 * kSecond;
-inline constexpr DurationNs kRestoreTimeMax = 30 * kSecond;   // for the constructor and restore
+inline constexpr DurationNs kRestoreTimeMax = 30 * kSecond;   // unless `daemon_restore_seconds` is set
 inline constexpr DurationNs kControlTimeMax = 600 * kSecond;  // for a spawn or a migration
 inline constexpr DurationNs kRestartDelayMin = 2 * kSecond;   // after a failed start on this host; doubles
 inline constexpr DurationNs kRestartDelayMax = 30 * kSecond;

@@ -22,6 +22,7 @@ bool is_fault_of_target(const Error& error) {
 
 // A planned move is usually part of a deployment, and a kind need not have a version.
 bool Migration::should_pause(const Services& services, const Instance& source, const NodeId& target) {
+  if (source.parked()) return true;
   const mesh::Peer* peer = services.mesh.peer(target);
   if (peer != nullptr && offer_of(*peer, source.kind()).version != source.version()) return true;
   return services.drainer->must_leave(source) && source.state_bytes() <= kPausedStateBytesMax &&
@@ -74,7 +75,7 @@ rt::Task<Result<Answer>> Migration::conclude(rt::Cx& cx, Result<> outcome) {
     if (!aborted) aborted = recorded_ && record.migration != id_;
     record.phase = Phase::running;
     record.migration = 0;
-    record.notes.paused = record.notes.paused && source_.closing();
+    record.notes.paused = record.notes.paused && source_.holding();
   });
   if (aborted == true) outcome = aborted_error();
   if (abandoned) co_return std::unexpected(explain(outcome.error()));
@@ -88,17 +89,24 @@ rt::Task<Result<Answer>> Migration::conclude(rt::Cx& cx, Result<> outcome) {
 }
 
 rt::Task<Result<>> Migration::run_phases(rt::Cx& cx) {
-  ASPEN_CO_CHECK(co_await enter(cx, Phase::snapshot));
+  const bool is_saved = source_.parked();
+  if (!is_saved) ASPEN_CO_CHECK(co_await enter(cx, Phase::snapshot));
   ASPEN_CO_CHECK(co_await source_.snapshot(cx, pause_ && !ASPEN_MUTANT("daemon-migrates-unpaused")));
   paused_at_ = cx.now();
-  ASPEN_CO_CHECK(co_await enter(cx, Phase::transfer));
+  if (!is_saved) ASPEN_CO_CHECK(co_await enter(cx, Phase::transfer));
   ASPEN_CO_CHECK(co_await source_.wait_checkpoint(cx));
   ASPEN_CO_CHECK(co_await enter(cx, Phase::restore));
   ASPEN_CO_CHECK(co_await step_target(cx));
-  ASPEN_CO_CHECK(co_await enter(cx, Phase::replay));
+  if (!is_saved) ASPEN_CO_CHECK(co_await enter(cx, Phase::replay));
   // Messages from before the target subscribed can reach it only through the log.
   ASPEN_CO_CHECK(co_await source_.drain_subscriptions(cx));
-  ASPEN_CO_CHECK(co_await catch_up(cx));
+  if (!is_saved) ASPEN_CO_CHECK(co_await catch_up(cx));
+  // A target of an earlier release repeats all outputs after Record::delivered.
+  Deliveries& outputs = source_.deliveries();
+  auto stopped = services_.links.takes(request_.target, kProgressVersion)
+                     ? outputs.hand_over(cx)
+                     : outputs.flush(cx, kCloseFlushTime);
+  ASPEN_CO_CHECK(co_await std::move(stopped));
   ASPEN_CO_CHECK(co_await enter(cx, Phase::cutover));
   co_return co_await step_target(cx);
 }
@@ -114,6 +122,7 @@ rt::Task<Result<>> Migration::enter(rt::Cx& cx, Phase phase) {
     record.phase = phase_;
     record.target = request_.target;
     record.notes.paused = pause_ && phase_ >= Phase::restore;
+    if (phase_ == Phase::cutover) source_.deliveries().write_to(record);
     if (std::exchange(record.migration, id_) != id_) record.forced = false;
   }));
   recorded_ = true;

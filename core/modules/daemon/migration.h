@@ -8,6 +8,8 @@
 //   cutover    the target takes the next epoch in one transaction, which fences the source
 //   complete   the target reads the last inputs and serves
 //
+// A parked source has its checkpoint already, and stores only the phases `restore` and `cutover`.
+//
 // To abandon a migration, the source clears its id from the record. That write and the cutover exclude each
 // other, so the outcome is known even if the target never answers.
 //

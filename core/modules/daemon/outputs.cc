@@ -26,6 +26,7 @@ std::vector<ChainHead> Outputs::heads() const {
 
 void Outputs::save(Checkpoint& checkpoint) const {
   checkpoint.chains = heads();
+  for (const auto& [sequence, output] : unsettled_) checkpoint.outputs.push_back(output);
   for (const auto& [name, queue] : queues_)
     checkpoint.outputs.insert(checkpoint.outputs.end(), queue.begin(), queue.end());
 }
@@ -68,6 +69,23 @@ void Outputs::pop(const std::string& queue) {
   if (found->second.empty()) queues_.erase(found);
 }
 
+void Outputs::published(uint64_t through) {
+  const auto found = queues_.find("");
+  if (found == queues_.end()) return;
+  std::list<Output>& queue = found->second;
+  for (; !queue.empty() && queue.front().sequence <= through; queue.pop_front())
+    unsettled_.emplace_hint(unsettled_.end(), queue.front().sequence, std::move(queue.front()));
+  if (queue.empty()) queues_.erase(found);
+}
+
+bool Outputs::settle(uint64_t sequence) {
+  const auto found = unsettled_.extract(sequence);
+  if (!found) return false;
+  --size_;
+  bytes_ -= found.mapped().cost();
+  return true;
+}
+
 void Outputs::skip_through(uint64_t sequence) {
   skipped_ = std::max(skipped_, sequence);
   size_ = bytes_ = 0;
@@ -77,7 +95,7 @@ void Outputs::skip_through(uint64_t sequence) {
 }
 
 uint64_t Outputs::delivered() const {
-  uint64_t through = last_;
+  uint64_t through = unsettled_.empty() ? last_ : unsettled_.begin()->first - 1;
   for (const auto& [name, queue] : queues_) through = std::min(through, queue.front().sequence - 1);
   return std::max(through, skipped_);
 }

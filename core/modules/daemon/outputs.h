@@ -2,7 +2,8 @@
 //
 // Outputs are numbered and chained as inputs are processed, so a replay makes the same ones again and
 // receivers can drop them. Each receiving daemon has a queue of its own, so that one which is down delays no
-// other. All channels share one, because a subscription can match several.
+// other. All channels share one, because a subscription can match several. A published output leaves that
+// queue, and is kept until it is settled.
 //
 // Thread safety: none.
 #pragma once
@@ -13,6 +14,10 @@
 #include "core/modules/daemon/cause.h"
 
 namespace aspen::daemon {
+
+inline Cause cause_of(const Output& output) {
+  return codec::decode<Cause>(output.cause, "cause").value_or(Cause{});
+}
 
 class Outputs {
  public:
@@ -30,7 +35,12 @@ class Outputs {
   void continue_after(uint64_t sequence);
   // The first output of that queue has arrived.
   void pop(const std::string& queue);
+  // Of the outputs on channels. settle() is false unless that one was unsettled.
+  void published(uint64_t through);
+  bool settle(uint64_t sequence);
+  bool has_unsettled() const { return !unsettled_.empty(); }
   // An earlier host has delivered the outputs up to `sequence`, even those that are not yet added.
+  // Requires: none is published.
   void skip_through(uint64_t sequence);
 
   std::vector<ChainHead> heads() const;
@@ -48,6 +58,7 @@ class Outputs {
   uint64_t skipped_ = 0;
   std::map<Destination, ChainHead> chains_;
   Queues queues_;
+  std::map<uint64_t, Output> unsettled_;
   size_t size_ = 0;
   size_t bytes_ = 0;
 };

@@ -15,6 +15,7 @@ inline constexpr uint32_t kCallTimeoutVersion = 3;
 inline constexpr uint32_t kActorClaimVersion = 3;
 inline constexpr uint32_t kLifeVersion = 3;
 inline constexpr uint32_t kKeptWorkVersion = 4;
+inline constexpr uint32_t kProgressVersion = 5;  // the host reads that row
 
 struct Event {
   static constexpr uint64_t kKind = 1;

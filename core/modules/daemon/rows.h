@@ -2,6 +2,7 @@
 // layout takes a new kind.
 #pragma once
 
+#include "core/modules/channel/debts.h"
 #include "core/modules/daemon/authority.h"
 #include "core/modules/daemon/placement/policy.h"
 #include "core/modules/daemon/types.h"
@@ -130,6 +131,12 @@ struct Notes {
   }
 };
 
+// The versions of code whose work a daemon's next host has to understand; see placement/versions.h.
+struct Reads {
+  uint32_t snapshot = 0;
+  std::optional<uint32_t> events = {};  // none: it replays nothing
+};
+
 struct Record {
   static constexpr uint64_t kKind = 5;
   std::string kind;
@@ -152,7 +159,10 @@ struct Record {
   uint64_t recoveries = 0;     // restarts in a row that have not finished their replay
   Suspect suspect = {};
   uint64_t quarantined = 0;  // counts the inputs that were set aside
-  Notes notes = {};          // not one of its fields
+  // These are not among its fields.
+  Notes notes = {};
+  Bytes progress = {};  // an encoded Progress to write together with it
+  Reads reads = {};     // filled in by whoever places it
 
   static void fields(auto& self, auto& field) {
     field("daemon_kind", self.kind, kNameField);
@@ -178,6 +188,11 @@ struct Record {
     field("quarantined", self.quarantined);
   }
 };
+
+// 0 if any version can restore it.
+inline uint32_t snapshot_version(const Record& record) {
+  return record.checkpoint.bytes == 0 ? 0 : record.notes.state_version.value_or(0);
+}
 
 inline void mark_exited(Record& record, ExitKind kind, std::string message) {
   record.phase = Phase::exited;
@@ -501,7 +516,31 @@ struct Tally {
   }
 };
 
+// How far the outputs on channels have got. Earlier releases ignore this row and the next.
+struct Progress {
+  static constexpr uint64_t kKind = 17;
+  uint64_t epoch = 0;
+  bool is_exact = false;  // the host of that epoch has published nothing since
+  uint64_t doubtful = 0;  // a host that crashed may have published the outputs of the inputs up to here
+  channel::Debts debts = {};
+
+  static void fields(auto& self, auto& field) {
+    field("epoch", self.epoch);
+    field("is_exact", self.is_exact);
+    field("doubtful", self.doubtful);
+    channel::Debts::fields(self.debts, field);
+  }
+};
+
+// The host that a program has chosen last. Balancing leaves the daemon there.
+struct Pin {
+  static constexpr uint64_t kKind = 18;
+  NodeId host;
+
+  static void fields(auto& self, auto& field) { field("host", self.host); }
+};
+
 using Row = std::variant<Record, Owner, Batch, Checkpoint, Quarantined, Notes, Outcomes, Authority,
-                         BatchHeaders, Tally>;
+                         BatchHeaders, Tally, Progress, Pin>;
 
 }  // namespace aspen::daemon

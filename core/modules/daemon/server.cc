@@ -52,7 +52,7 @@ void Server::handle(const net::Connection& from, Request request, Respond respon
   if (std::holds_alternative<Probe>(request.command)) return respond(services_.drainer->report(request.name));
   if (const auto* rank = std::get_if<Rank>(&request.command)) {
     const auto known = [this](const NodeId& node) { return services_.mesh.peer(node) != nullptr; };
-    if (std::ranges::all_of(rank->candidates, known))
+    if (services_.placer->ready() && std::ranges::all_of(rank->candidates, known))
       return respond(services_.placer->rank(request.name, *rank));
   }
   if (auto* event = std::get_if<Event>(&request.command)) {
@@ -127,6 +127,9 @@ rt::Task<Result<Answer>> Server::control(rt::Cx& cx, module::Caller from, Reques
   if (const auto* rank = std::get_if<Rank>(&request.command)) {
     // A candidate has just joined, and would get no daemons until gossip brought its record here.
     ASPEN_CO_CHECK(co_await services_.mesh.sync(cx));
+    // So has this host, which knows no loads yet.
+    for (const TimeNs end = cx.after(kConsultTime / 2); !services_.placer->ready() && cx.now() < end;)
+      ASPEN_CO_CHECK(co_await cx.sleep(kRetryDelayMin));
     co_return services_.placer->rank(request.name, *rank);
   }
 

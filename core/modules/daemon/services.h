@@ -81,6 +81,15 @@ struct Services {
     co_return Result<>();
   }
 
+  // The same, but it waits until the answer is known.
+  rt::Task<Result<bool>> can_keep_work(rt::Cx& cx, std::string name) {
+    for (;;) {
+      const Result<> able = co_await check_keeps_work(cx, name);
+      if (able || able.error().code == Code::UNSUPPORTED) co_return able.has_value();
+      ASPEN_CO_CHECK(co_await cx.sleep(kRetryDelayMax));
+    }
+  }
+
   // Of this node alone.
   Authority authority() const {
     return {{Principal::of(authors, node.identity.membership, &mesh.peer(id())->record.tags)}};

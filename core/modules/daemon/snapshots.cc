@@ -102,6 +102,7 @@ rt::Task<Result<Info>> spawn_from(rt::Cx& cx, Services& services, std::string na
   ancestry = parent.ancestry;
   ancestry.insert(ancestry.begin(), {parent.name, parent.life, parent.checkpoint.position});
   if (ancestry.size() > kAncestorsMax) ancestry.pop_back();
+  record.reads.snapshot = parent.version.value_or(0);
   if (parent.subject) record.policy.placement.tags.emplace_back(kSignedTag);
   Upload upload{services, services.storage(name), std::move(record), on, wait, std::move(parent)};
   co_return co_await upload.run(cx);

@@ -61,7 +61,7 @@ Bytes encode_record(Record record) {
 }
 
 Bytes encode_rows(const Record& record) {
-  return encode_record(record) + codec::encode(record.notes);
+  return encode_record(record) + codec::encode(record.notes) + record.progress;
 }
 
 Result<> add_owner(Stored& stored, const kv::Record& row, std::string_view name) {
@@ -183,9 +183,13 @@ kv::Compare Storage::owned_by(const std::optional<Owner>& owner) const {
 }
 
 kv::Transaction Storage::replace_record(const Stored& from) const {
-  return {.compares = {owned_by(from.owner), kv::mod_revision_is(key(Area::daemon_record), from.revision)},
-          .then = {store_op(kv::Op::Kind::put, key(Area::daemon_record), encode_record(from.record)),
-                   store_op(kv::Op::Kind::put, notes_key(), codec::encode(from.record.notes))}};
+  kv::Transaction replace{
+      .compares = {owned_by(from.owner), kv::mod_revision_is(key(Area::daemon_record), from.revision)},
+      .then = {store_op(kv::Op::Kind::put, key(Area::daemon_record), encode_record(from.record)),
+               store_op(kv::Op::Kind::put, notes_key(), codec::encode(from.record.notes))}};
+  if (!from.record.progress.empty())
+    replace.then.push_back(store_op(kv::Op::Kind::put, progress_key(), from.record.progress));
+  return replace;
 }
 
 void Storage::put_authorities(kv::Transaction& transaction, const Authorities& authorities) const {
@@ -251,6 +255,34 @@ rt::Task<Result<std::vector<Batch>>> Storage::read_log(rt::Cx& cx, uint64_t firs
     range.start = key(Area::daemon_input, {first});
   }
   co_return batches;
+}
+
+rt::Task<Result<Reads>> Storage::reads_of_restart(rt::Cx& cx, const Record& record) {
+  const Notes& notes = record.notes;
+  if (notes.accepted) co_return Reads();
+  Reads reads{snapshot_version(record)};
+  if (notes.paused || record.epoch == 0) co_return reads;
+  const Bytes next = key(Area::daemon_input, {record.checkpoint.position + 1});
+  kv::RangeRequest range{.start = next, .end = prefix_end(next), .limit = 1, .keys_only = true};
+  ASPEN_CO_TRY(const kv::RangeReply page, co_await next_page(cx, store_, range));
+  if (!page.entries.empty()) reads.events = notes.version;
+  co_return reads;
+}
+
+rt::Task<Result<Progress>> Storage::read_progress(rt::Cx& cx) {
+  ASPEN_CO_TRY(const kv::GetReply got, co_await store_.get(cx, {progress_key()}));
+  co_return got.record ? decode_row<Progress>(got.record->value, name_).value_or(Progress()) : Progress();
+}
+
+rt::Task<Result<bool>> Storage::is_pinned(rt::Cx& cx, NodeId host) {
+  ASPEN_CO_TRY(const kv::GetReply got, co_await store_.get(cx, {pin_key()}));
+  co_return got.record.has_value() && got.record->value == codec::encode(Pin{host});
+}
+
+rt::Task<Result<>> Storage::pin(rt::Cx& cx, NodeId host) {
+  kv::Transaction put{.compares = {kv::key_present(key(Area::daemon_owner))},
+                      .then = {store_op(kv::Op::Kind::put, pin_key(), codec::encode(Pin{host}))}};
+  return commit(cx, std::move(put), GivesUp::without_space);
 }
 
 rt::Task<Result<std::vector<Outcomes>>> Storage::read_outcomes(rt::Cx& cx, uint64_t position) {

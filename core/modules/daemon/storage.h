@@ -77,6 +77,13 @@ class Storage {
   rt::Task<Result<Stored>> find(rt::Cx& cx);
   // The next batches from position `first` on; empty at the end of the log.
   rt::Task<Result<std::vector<Batch>>> read_log(rt::Cx& cx, uint64_t first, uint64_t revision = 0);
+  // What a restart would read. Nothing after an `accept`. Requires: the daemon has no owner.
+  rt::Task<Result<Reads>> reads_of_restart(rt::Cx& cx, const Record& record);
+  // Empty if there is none, or if it is damaged.
+  rt::Task<Result<Progress>> read_progress(rt::Cx& cx);
+  rt::Task<Result<bool>> is_pinned(rt::Cx& cx, NodeId host);
+  // Has no effect unless the daemon has an owner.
+  rt::Task<Result<>> pin(rt::Cx& cx, NodeId host);
   // The next outcomes, beginning with the row that has `position` or else a later one; empty at the end.
   rt::Task<Result<std::vector<Outcomes>>> read_outcomes(rt::Cx& cx, uint64_t position);
   // A checkpoint that was current at `revision` stays readable until the store compacts that revision.
@@ -149,6 +156,9 @@ class Storage {
   Bytes outcomes_key(uint64_t position) const {
     return key(module::Area::daemon_quarantine, {0, 0, position});
   }
+  // Behind the last outcome, because a full disk accepts those rows.
+  Bytes progress_key() const { return outcomes_key(UINT64_MAX); }
+  Bytes pin_key() const { return key(module::Area::daemon_quarantine, {0, 2}); }
   // A batch's headers are by its first position, between those two.
   Bytes headers_key(uint64_t first) const { return key(module::Area::daemon_quarantine, {0, 1, first}); }
   Bytes certificate_key(uint64_t slot) const {

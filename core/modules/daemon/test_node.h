@@ -100,12 +100,13 @@ struct DaemonNode : node::TestNode {
     program->raises = raises;
     program->effects = effects;
     program->hangs = hangs;
-    program->registration =
-        invoke(
-            &Daemons::register_host, kPatience, "log",
-            KindOptions{
-                .version = version, .names = names, .event_timeout = event_timeout, .is_signed = is_signed})
-            .value();
+    program->registration = invoke(&Daemons::register_host, kPatience, "log",
+                                   KindOptions{.version = version,
+                                               .names = names,
+                                               .event_timeout = event_timeout,
+                                               .is_signed = is_signed,
+                                               .compatible = compatible})
+                                .value();
     begin<void>(
         [hosted = program](module::ModuleSet& modules) -> module::Ordered<> {
           return [hosted, &modules](rt::Cx& cx) { return hosted->run(cx, modules.get<Daemons>()); };
@@ -170,6 +171,7 @@ struct DaemonNode : node::TestNode {
   std::vector<std::string> names;
   DurationNs event_timeout = 0;
   bool is_signed = false;
+  std::vector<uint32_t> compatible;
 };
 
 }  // namespace aspen::daemon

@@ -69,9 +69,10 @@ std::string problem_of(const std::string& name, const Stored& stored) {
     return why_uncopyable(name, notes);
   if (notes.tolerated.position == 0) return {};
   return fmt::format(
-      "{} may have another state than it acknowledged: {}; make `process` deterministic and give the kind a "
-      "version, and clear this notice with `aspen daemon accept`",
-      label(name), notes.tolerated.text);
+      "{} may have another state than it acknowledged: {}; {}, and clear this notice with `aspen daemon "
+      "accept`",
+      label(name), notes.tolerated.text,
+      notes.version == 0 ? "make `process` deterministic and give the kind a version" : "check the state");
 }
 
 }  // namespace aspen::daemon

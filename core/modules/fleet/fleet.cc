@@ -274,6 +274,10 @@ rt::Task<Result<HostInfo>> Fleet::drain_wait(rt::Cx& cx, std::optional<NodeId> n
   return orders().of_default_store().wait_for_progress(cx, node.value_or(NodeId()), daemons);
 }
 
+rt::Task<Result<Rebalanced>> Fleet::rebalance(rt::Cx& cx, std::string kind) {
+  return daemon::rebalance(cx, parts_->services, std::move(kind));
+}
+
 rt::Task<Result<>> Fleet::hand_over(rt::Cx& cx) {
   return parts_->drainer.hand_over(cx);
 }

@@ -115,6 +115,8 @@ class Fleet final : public module::Module, public module::Attributor, public mod
   rt::Task<Result<HostInfo>> drain(rt::Cx& cx, std::optional<NodeId> node);
   rt::Task<Result<HostInfo>> drain_wait(rt::Cx& cx, std::optional<NodeId> node, uint64_t daemons);
   Operator& orders();
+  // See balancer.h.
+  rt::Task<Result<Rebalanced>> rebalance(rt::Cx& cx, std::string kind);
 
   // See job_records.h. `side` outlives the fleet's work.
   void set_job_side(JobSide& side);

@@ -115,7 +115,7 @@ struct GroupSpec {
   }
 };
 
-using FleetRow = std::variant<NodeRule, Freeze, GroupSpec, KindOffer>;
+using FleetRow = std::variant<NodeRule, Freeze, GroupSpec, KindOffer, VersionGuard>;
 
 // A group with its members' records, which are read after it.
 struct Group {

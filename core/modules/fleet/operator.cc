@@ -40,11 +40,12 @@ Result<std::string> plan_migration(const Order& order, Stored stored, Edit& edit
                      label(order.daemon), record.host.short_string(), record.target.short_string());
 }
 
-Result<std::string> plan_accept(const std::string& name, Stored stored, Edit& edit) {
+// `waits`: no host understands the daemon.
+Result<std::string> plan_accept(const std::string& name, Stored stored, bool waits, Edit& edit) {
   Record& record = stored.record;
   Notes& notes = record.notes;
   const bool fatal = record.phase == Phase::exited && notes.trouble == Trouble::fatal;
-  if (notes.trouble != Trouble::diverged && !fatal) {
+  if (notes.trouble != Trouble::diverged && !fatal && !waits) {
     if (std::exchange(notes.tolerated, {}).position == 0)
       return fail(Code::INVALID_ARGUMENT, "{} has not diverged, so there is nothing to accept", label(name));
     edit.update(name, stored).put_notes(name, notes);
@@ -57,6 +58,7 @@ Result<std::string> plan_accept(const std::string& name, Stored stored, Edit& ed
   notes.tolerated = {};
   notes.accepted = true;
   edit.release(name, stored).put_notes(name, notes);
+  if (waits) return fmt::format("let any version restore {} and replay its events", label(name));
   return fmt::format("go on with the state that the next replay of {} makes, although it differs",
                      label(name));
 }
@@ -98,7 +100,14 @@ rt::Task<Result<std::string>> Operator::plan(rt::Cx& cx, Order order, bool dry_r
 
 rt::Task<Result<std::string>> Operator::plan_daemon(rt::Cx& cx, const Order& order, Edit& edit) {
   ASPEN_CO_TRY(Stored stored, co_await services_.storage(order.daemon, order.life).find(cx));
-  if (order.kind == Order::Kind::accept) co_return plan_accept(order.daemon, std::move(stored), edit);
+  if (order.kind == Order::Kind::accept) {
+    std::string conflict;
+    if (!stored.owner && is_alive(stored)) {
+      ASPEN_CO_CHECK(co_await services_.mesh.sync(cx));
+      ASPEN_CO_TRY(conflict, co_await services_.placer->version_conflict(cx, order.daemon, stored.record));
+    }
+    co_return plan_accept(order.daemon, std::move(stored), !conflict.empty(), edit);
+  }
   if (order.position != 0 && order.position != stuck_position(stored)) {
     co_return fail(Code::NOT_FOUND, "{} is no longer stuck in event {}, for which the request was prepared",
                    label(order.daemon), order.position);

@@ -121,6 +121,7 @@ void View::on_hosts_changed() {
   for (const std::string& name : services_.placer->unclaimed()) host_.schedule(name);
   for (auto& [name, controller] : controllers_) controller.wake_leader();
   services_.drainer->on_change();
+  balancer_.on_change();
 }
 
 rt::Task<Result<>> View::close(rt::Cx& cx) {

@@ -7,6 +7,7 @@
 
 #include <list>
 
+#include "core/modules/daemon/placement/balancer.h"
 #include "core/modules/daemon/placement/drainer.h"
 #include "core/modules/fleet/controller.h"
 #include "core/modules/fleet/relations.h"
@@ -40,6 +41,7 @@ class View {
   ExitRelay relay_{services_, &host_};
   ExitRelay job_relay_{services_, nullptr};
   std::optional<module::Mirror> jobs_;
+  Balancer balancer_{services_, host_};
   ScopeReaper reaper_{services_};
   std::list<module::Mirror> mirrors_;
   std::map<std::string, Controller> controllers_;

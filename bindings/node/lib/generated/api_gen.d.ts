@@ -1575,6 +1575,13 @@ export interface HostInfo {
   problem: string;
 }
 
+/** What a rebalance has done. */
+export interface Rebalanced {
+  /** that were running */
+  daemons: bigint;
+  moved: bigint;
+}
+
 /** Creates a supervisor, which starts the daemons NAME/CHILD in order and restarts them when they exit. A
  * daemon's setting is shutdown_ns=N. A child with an empty kind and the setting strategy=NAME is a nested
  * supervisor, which also takes restarts_max, period_ns, backoff_ns and backoff_max_ns; its children
@@ -1719,6 +1726,11 @@ export function hostUncordon(
 export function hostDrain(
   node: NodeHandle, tag: number, timeoutNs: number, id: string,
 ): Promise<HostInfo>;
+
+/** Migrates daemons of a kind, or with an empty one of all kinds, to hosts that have fewer. */
+export function daemonRebalance(
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string,
+): Promise<Rebalanced>;
 
 /** Waits until a draining node is drained or no longer has `daemons` daemons. Fails if none of them can
  * move. */

@@ -1146,6 +1146,18 @@ function readHostInfo(flat) {
   return records[0];
 }
 
+/** @param {unknown[]} flat */
+function readRebalanced(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      daemons: flat[at + 0],
+      moved: flat[at + 1],
+    });
+  }
+  return records[0];
+}
+
 exports.daemonExitsClose = native.daemonExitsClose;
 /** @param {unknown[]} args */
 exports.daemonSupervise = (...args) => native.daemonSupervise(...args).then(readDaemonGroup);
@@ -1186,6 +1198,8 @@ exports.hostCordon = native.hostCordon;
 exports.hostUncordon = native.hostUncordon;
 /** @param {unknown[]} args */
 exports.hostDrain = (...args) => native.hostDrain(...args).then(readHostInfo);
+/** @param {unknown[]} args */
+exports.daemonRebalance = (...args) => native.daemonRebalance(...args).then(readRebalanced);
 /** @param {unknown[]} args */
 exports.hostDrainWait = (...args) => native.hostDrainWait(...args).then(readHostInfo);
 

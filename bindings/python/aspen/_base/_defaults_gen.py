@@ -31,6 +31,8 @@ class Defaults(NamedTuple):
     vacant_groups: str
     failed_jobs: str
     failed_events: str
+    other_versions: str
+    daemon_balance: str
     bad_requests: str
     step_timeouts: str
     container_limits: bool
@@ -97,6 +99,8 @@ UNSTATED = Defaults(
     vacant_groups="keep",
     failed_jobs="fortnight",
     failed_events="keep",
+    other_versions="warn",
+    daemon_balance="manual",
     bad_requests="excuse",
     step_timeouts="apply",
     container_limits=True,
@@ -163,6 +167,8 @@ BY_RELEASE = {
         vacant_groups="discard",
         failed_jobs="day",
         failed_events="drop",
+        other_versions="warn",
+        daemon_balance="manual",
         bad_requests="count",
         step_timeouts="ignore",
         container_limits=False,
@@ -228,6 +234,8 @@ BY_RELEASE = {
         vacant_groups="discard",
         failed_jobs="day",
         failed_events="drop",
+        other_versions="warn",
+        daemon_balance="manual",
         bad_requests="count",
         step_timeouts="ignore",
         container_limits=False,
@@ -293,6 +301,8 @@ BY_RELEASE = {
         vacant_groups="keep",
         failed_jobs="fortnight",
         failed_events="keep",
+        other_versions="warn",
+        daemon_balance="manual",
         bad_requests="excuse",
         step_timeouts="apply",
         container_limits=True,
@@ -358,6 +368,8 @@ BY_RELEASE = {
         vacant_groups="keep",
         failed_jobs="fortnight",
         failed_events="keep",
+        other_versions="refuse",
+        daemon_balance="automatic",
         bad_requests="excuse",
         step_timeouts="apply",
         container_limits=True,
@@ -421,6 +433,8 @@ VALUES = {
     "vacant_groups": ("discard", "keep"),
     "failed_jobs": ("day", "fortnight"),
     "failed_events": ("drop", "keep"),
+    "other_versions": ("warn", "refuse"),
+    "daemon_balance": ("manual", "automatic"),
     "bad_requests": ("count", "excuse"),
     "step_timeouts": ("ignore", "apply"),
     "ticket_files": ("command", "follow"),

@@ -162,11 +162,9 @@ void Activation::note_problem(const ActorMessage& output, uint64_t life, const E
 rt::Task<Result<>> Activation::send_output(rt::Cx& cx, ActorMessage output, uint64_t life) {
   Services& daemons = services_.daemons;
   if (output.effect == ActorEffect::publish) {
-    auto publish = daemons.channels.publish_stamped(output.target, std::move(output.data),
-                                                    {actor_.name, life, output.number}, output.trace);
-    ASPEN_CO_CHECK(co_await publish(cx));
-    auto flush = daemons.channels.flush();
-    co_return co_await flush(cx);
+    channel::Stamped message{
+        output.target, std::move(output.data), {actor_.name, life, output.number}, output.trace};
+    co_return co_await daemons.channels.deliver_stamped(cx, std::move(message));
   }
   auto send =
       daemons.senders.submit(output.target, std::move(output.data), false,

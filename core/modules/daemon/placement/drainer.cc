@@ -30,7 +30,7 @@ void Drainer::sweep() {
 
 void Drainer::enqueue(const std::string& name) {
   const std::shared_ptr<Instance> instance = host_.find(name);
-  if (!instance || !must_leave(*instance) || syncing_.contains(instance->kind()) ||
+  if (!instance || !must_leave(*instance) || preparing_.contains(instance->kind()) ||
       services_.tasks.cancelled() || !pending_.insert(name).second)
     return;
   queue_.push_back(name);
@@ -38,7 +38,9 @@ void Drainer::enqueue(const std::string& name) {
 }
 
 void Drainer::start_moves() {
-  for (; moves_ < kMovesMax && !queue_.empty(); queue_.pop_front()) {
+  for (; !queue_.empty(); queue_.pop_front()) {
+    const std::shared_ptr<Instance> next = host_.find(queue_.front());
+    if (moves_ >= (next && next->state_bytes() > kSmallStateBytes ? kMovesMax : small_moves_max_)) return;
     ++moves_;
     services_.tasks.spawn("daemon drain",
                           [this, name = queue_.front()](rt::Cx& cx) { return work(cx, name); });
@@ -47,6 +49,7 @@ void Drainer::start_moves() {
 
 rt::Task<Result<>> Drainer::work(rt::Cx& cx, std::string name) {
   const std::shared_ptr<Instance> instance = host_.find(name);
+  const TimeNs began = cx.now();
   bool counted = true;
   const auto make_room = [&] {
     if (!std::exchange(counted, false)) return;
@@ -61,7 +64,7 @@ rt::Task<Result<>> Drainer::work(rt::Cx& cx, std::string name) {
     co_return Result<>();
   };
   const auto watch = [&](rt::Cx& task) -> rt::Task<Result<>> {
-    for (const TimeNs began = task.now();;) {
+    for (;;) {
       // A constructor or restore may hang too.
       const TimeNs since = instance->stage() == Instance::Stage::running ? instance->busy_since() : began;
       if (since <= task.now() - kMoveYieldTime) make_room();
@@ -69,11 +72,16 @@ rt::Task<Result<>> Drainer::work(rt::Cx& cx, std::string name) {
     }
   };
   if (instance && must_leave(*instance)) std::ignore = co_await first_of(cx, leave, watch);
+  // Moves that run together share the store's writes, but also wait for each other's callbacks.
+  const bool was_quick = cx.now() - began < kQuickMoveTime;
+  small_moves_max_ =
+      std::clamp(was_quick ? small_moves_max_ + 1 : small_moves_max_ - 1, kMovesMax, kSmallMovesMax);
   make_room();
   ASPEN_CO_CHECK(cx.checkpoint());
   obstacles_.erase(name);
   pending_.erase(name);
   if (!moved) obstacles_.emplace(name, moved.error());
+  if (host_.find(name) != instance) enqueue(name);
   if (host_.find(name) && !retry_.armed()) retry_.arm(cx.after(backoff_.next()));
   progress_at_ = cx.now();
   changed_.notify_all();
@@ -81,7 +89,7 @@ rt::Task<Result<>> Drainer::work(rt::Cx& cx, std::string name) {
 }
 
 rt::Task<Result<>> Drainer::shut_down(rt::Cx& cx, std::shared_ptr<Instance> instance) {
-  std::ignore = co_await instance->prepare_shutdown(cx);
+  std::ignore = co_await instance->prepare_shutdown(cx, true);
   instance->end({kFenced, "its host is closing"});
   progress_at_ = cx.now();
   changed_.notify_all();
@@ -91,8 +99,11 @@ rt::Task<Result<>> Drainer::shut_down(rt::Cx& cx, std::shared_ptr<Instance> inst
 rt::Task<Result<>> Drainer::move(rt::Cx& cx, std::shared_ptr<Instance> instance) {
   const std::string& name = instance->name();
   if (host_.retiring(instance->kind()) && instance->stage() == Instance::Stage::acquired &&
-      instance->migration() == 0)
-    co_return fail(Code::UNAVAILABLE, "it is restarting");
+      instance->migration() == 0) {
+    const auto restarted = [&](rt::Cx& task) { return instance->wait_running(task); };
+    if (!co_await within(cx, kRestartDelayMin, restarted))
+      co_return fail(Code::UNAVAILABLE, "it is restarting");
+  }
   if (!co_await instance->wait_running(cx) || instance->closing()) co_return Result<>();
   if (services_.placer->providers({.kind = instance->kind()}).empty())
     co_return fail(Code::NOT_FOUND, "there is no other host");
@@ -102,7 +113,7 @@ rt::Task<Result<>> Drainer::move(rt::Cx& cx, std::shared_ptr<Instance> instance)
   ASPEN_CO_TRY(const Stored stored, co_await services_.storage(name).read(cx));
   if (stored.owner != instance->owner()) co_return Result<>();
   ASPEN_CO_TRY(const NodeId target, co_await services_.placer->choose(cx, name, stored.record, {}));
-  instance->control(EventKind::drain);
+  if (!instance->parked()) instance->control(EventKind::drain);
   ASPEN_CO_CHECK(co_await Control(services_, name).migrate(cx, target, true));
   co_return Result<>();
 }
@@ -110,12 +121,12 @@ rt::Task<Result<>> Drainer::move(rt::Cx& cx, std::shared_ptr<Instance> instance)
 void Drainer::retire(uint64_t registration) {
   if (!host_.begin_retiring(registration)) return;
   const std::string kind = host_.queue(registration)->kind();
-  if (std::ranges::none_of(host_.instances(), [&](const auto& entry) {
+  if (!host_.has_crashed(kind) && std::ranges::none_of(host_.instances(), [&](const auto& entry) {
         return entry.second->kind() == kind && !entry.second->following();
       }))
     return host_.remove_kind(registration);
   ++retiring_;
-  syncing_.insert(kind);
+  preparing_.insert(kind);
   services_.tasks.spawn("daemon hand-over", [this, registration, kind](rt::Cx& cx) -> rt::Task<Result<>> {
     const Result<> finished = co_await finish_retiring(cx, kind);
     host_.remove_kind(registration);
@@ -128,9 +139,20 @@ void Drainer::retire(uint64_t registration) {
 rt::Task<Result<>> Drainer::finish_retiring(rt::Cx& cx, std::string kind) {
   // Gossip may not have brought the host that is to replace this one.
   std::ignore = co_await within(cx, kConsultTime, [this](rt::Cx& task) { return services_.mesh.sync(task); });
-  syncing_.erase(kind);
+  // Without another host, they shut down at once.
+  if (!services_.placer->providers({.kind = kind}).empty() &&
+      !ASPEN_MUTANT("daemon-moves-before-it-is-saved"))
+    std::ignore = co_await park(cx, kind, false);
+  preparing_.erase(kind);
   sweep();
-  ASPEN_CO_CHECK(co_await wait_for_kind(cx, kind));
+  const auto serve_parked = [&](rt::Cx& task) -> rt::Task<Result<>> {
+    for (;;) {
+      ASPEN_CO_CHECK(co_await task.sleep(kParkTime));
+      ASPEN_CO_CHECK(co_await park(task, kind, true));
+    }
+  };
+  ASPEN_CO_CHECK(
+      co_await first_of(cx, [&](rt::Cx& task) { return wait_for_kind(task, kind); }, serve_parked));
   // Their moves have stalled, or never began.
   bool any = false;
   for (const auto& [name, instance] : host_.instances()) {
@@ -144,14 +166,52 @@ rt::Task<Result<>> Drainer::finish_retiring(rt::Cx& cx, std::string kind) {
   co_return co_await wait_for_kind(cx, kind);
 }
 
+// A daemon that hangs delays the others by kParkTime at most. A large one is saved by its migration.
+rt::Task<Result<>> Drainer::park(rt::Cx& cx, std::string kind, bool again) {
+  struct Round {
+    size_t daemons = 0;
+    uint64_t bytes = 0;
+    rt::Notify changed;
+  };
+  auto round = std::make_shared<Round>();
+  const auto await_one = [&]() -> rt::Task<Result<>> {
+    const size_t before = round->daemons;
+    ASPEN_CO_CHECK(co_await wait_until(cx, round->changed, cx.after(kParkTime)));
+    if (round->daemons == before) round = std::make_shared<Round>();
+    co_return Result<>();
+  };
+  for (const auto& [name, instance] : std::map(host_.instances())) {
+    const uint64_t bytes = instance->state_bytes();
+    if (instance->kind() != kind || bytes > kPausedStateBytesMax ||
+        instance->busy_since() <= cx.now() - kMoveYieldTime ||
+        (again && !(instance->parked() && instance->has_waiting_work())))
+      continue;
+    while (round->daemons >= kParksMax || round->bytes >= kRestoringBytesMax)
+      ASPEN_CO_CHECK(co_await await_one());
+    ++round->daemons;
+    round->bytes += bytes;
+    services_.tasks.spawn("daemon park", [=, this](rt::Cx& task) -> rt::Task<Result<>> {
+      std::ignore = co_await instance->park(task);
+      if (!again) progress_at_ = task.now();
+      --round->daemons;
+      round->bytes -= bytes;
+      round->changed.notify_all();
+      co_return Result<>();
+    });
+  }
+  while (round->daemons > 0) ASPEN_CO_CHECK(co_await await_one());
+  co_return Result<>();
+}
+
 rt::Task<Result<>> Drainer::wait_for_kind(rt::Cx& cx, const std::string& kind) {
   progress_at_ = cx.now();
   for (const TimeNs limit = cx.after(kHandOverTimeMax);;) {
-    TimeNs until = 0;
+    TimeNs until = host_.has_crashed(kind) ? progress_at_ + kHandOverStallTime : 0;
     for (const auto& [name, instance] : host_.instances()) {
       if (instance->kind() != kind || instance->following()) continue;
       // One that is idle may be waiting for its turn.
-      const bool may_wait = instance->busy_since() == kNever || instance->stage() != Instance::Stage::running;
+      const bool may_wait = instance->busy_since() == kNever || instance->parked() ||
+                            instance->stage() != Instance::Stage::running;
       until = std::max({until, instance->patience(), may_wait ? progress_at_ + kHandOverStallTime : 0});
       if (until > cx.now()) break;
     }

@@ -21,7 +21,7 @@ class Drainer {
   void on_change();
   // The daemon's record changed.
   void on_record(const std::string& name);
-  // Moves the registration's daemons, shuts down those that cannot move, and then removes it.
+  // Saves the registration's daemons, moves them, shuts down those that cannot move, and then removes it.
   void retire(uint64_t registration);
   // Waits until no registration of the kind is retiring. Ending one early would lose volatile state.
   rt::Task<Result<>> wait_retired(rt::Cx& cx, std::string kind);
@@ -39,6 +39,8 @@ class Drainer {
   void start_moves();
   rt::Task<Result<>> work(rt::Cx& cx, std::string name);
   rt::Task<Result<>> shut_down(rt::Cx& cx, std::shared_ptr<Instance> instance);
+  // Parks the kind's daemons; with `again`, those that are parked and have work.
+  rt::Task<Result<>> park(rt::Cx& cx, std::string kind, bool again);
   // Waits while the kind's daemons that are leaving make progress.
   rt::Task<Result<>> wait_for_kind(rt::Cx& cx, const std::string& kind);
   rt::Task<Result<>> finish_retiring(rt::Cx& cx, std::string kind);
@@ -49,8 +51,9 @@ class Drainer {
   std::deque<std::string> queue_;
   std::set<std::string> pending_;  // queued or moving
   std::map<std::string, Error> obstacles_;
-  size_t moves_ = 0;               // without those of hung daemons
-  std::set<std::string> syncing_;  // retiring kinds that wait for news of other hosts
+  size_t moves_ = 0;  // without those of hung daemons
+  size_t small_moves_max_ = kMovesMax;
+  std::set<std::string> preparing_;  // retiring kinds that wait for news of other hosts, or for checkpoints
   size_t retiring_ = 0;
   TimeNs progress_at_ = 0;
   rt::Backoff backoff_{kRecheckPeriod, kRestartDelayMax};

@@ -34,6 +34,19 @@ inline constexpr DurationNs kRouteTime = kSecond;                  // a caller c
 inline constexpr DurationNs kRebalanceTimeMax = 30 * kSecond;      // for one migration
 inline constexpr DurationNs kProgressPeriod = 200 * kMillisecond;  // of a drain
 
+// Up to so many daemons of this size move at once, while each takes less than this time.
+inline constexpr size_t kSmallMovesMax = 256;
+inline constexpr size_t kSmallStateBytes = 64U << 10;
+inline constexpr DurationNs kQuickMoveTime = kSecond;
+// A closing host saves so many daemons at once. Those that wait for their move then process their events this
+// often.
+inline constexpr size_t kParksMax = 256;
+inline constexpr DurationNs kParkTime = 500 * kMillisecond;
+
+inline constexpr DurationNs kBalanceQuietTime = 10 * kSecond;    // from the hosts' last change to a round
+inline constexpr DurationNs kBalancePause = 200 * kMillisecond;  // after each move of that round
+inline constexpr size_t kRebalanceFailuresMax = 16;              // then an operator's round ends
+
 // A closing host stops moving its daemons after the first of these, or the second without progress.
 inline constexpr DurationNs kHandOverTimeMax = 60 * kSecond;
 inline constexpr DurationNs kHandOverStallTime = 3 * kSecond;

@@ -25,6 +25,7 @@ Result<> fits(const mesh::Peer& peer, const std::string& name, const Record& rec
   if (offer.names) ASPEN_CHECK(check_offered(*offer.names, name));
   if (record.policy.is_signed() && !offer.is_signed.value_or(false))
     return fail(Code::NOT_FOUND, "has not registered the kind as `signed`");
+  ASPEN_CHECK(check_guard(peer, record));
   const Placement& placement = record.policy.placement;
   for (const std::string& tag : placement.tags) {
     if (!peer.record.tags.contains(tag) && tag != kCheckedTag && tag != kSignedTag && tag != kFollowsTag &&
@@ -63,6 +64,17 @@ KindOffer offer_of(const mesh::Peer& peer, const std::string& kind) {
       found->name != kind || found->detail.empty())
     return {};
   return codec::decode<KindOffer>(found->detail, "daemon kind").value_or(KindOffer{});
+}
+
+Result<> check_guard(const mesh::Peer& peer, const Record& record) {
+  if (record.reads.snapshot == 0 && !record.reads.events) return {};
+  const auto& offers = peer.record.offers;
+  for (auto it = offers.lower_bound(to_offer(record.kind));
+       it != offers.end() && it->kind == mesh::OfferKind::daemon_kind && it->name == record.kind; ++it) {
+    if (const auto guard = codec::decode<VersionGuard>(it->detail, "daemon kind"))
+      return check_understands(record.reads, offer_of(peer, record.kind).version, guard->compatible);
+  }
+  return {};
 }
 
 void Rules::apply(const Bytes& rest, const kv::Record* row) {

@@ -5,6 +5,7 @@
 
 #include "core/modules/daemon/placement/edit.h"
 #include "core/modules/daemon/placement/types.h"
+#include "core/modules/daemon/placement/versions.h"
 #include "core/modules/mesh/types.h"
 
 namespace aspen::daemon {
@@ -47,6 +48,9 @@ mesh::Offer to_offer(const std::string& kind, const KindOptions& options = {}, b
 // Errors: PERMISSION_DENIED, whose message has the host as its unnamed subject.
 Result<> check_offered(const std::vector<std::string>& names, const std::string& name);
 KindOffer offer_of(const mesh::Peer& peer, const std::string& kind);
+
+// Whether the host would take a daemon with those Reads. Errors: as check_understands().
+Result<> check_guard(const mesh::Peer& peer, const Record& record);
 
 // What operators have ordered.
 struct Rules {

@@ -79,6 +79,8 @@ rt::Task<Result<NodeId>> Placer::choose(rt::Cx& cx, std::string name, Record rec
   ASPEN_CO_CHECK(check_placement(record.policy.placement));
   ASPEN_CO_TRY(Rules rules, co_await read_rules(cx, *services_.node.store));
   if (forced) rules.freeze.reset();
+  if (record.epoch != 0 && record.phase < Phase::recovering)
+    record.reads = {record.notes.version};  // it migrates
   for (const NodeId& node : tried) rules.nodes[node] = NodeState::cordoned;
   if (!shortlist(name, record, wanted, rules)) ASPEN_CO_CHECK(co_await services_.mesh.sync(cx));
   ASPEN_CO_TRY(const Rank request, shortlist(name, record, wanted, rules));
@@ -94,7 +96,45 @@ rt::Task<Result<>> Placer::explain(rt::Cx& cx, std::string name, Record record) 
   ASPEN_CO_TRY(const Rules rules, co_await read_rules(cx, *services_.node.store));
   if (const Peers peers = providers(record); !peers.empty())
     ASPEN_CO_CHECK(eligible(peers, name, record, rules));
-  co_return Result<>();
+  ASPEN_CO_TRY(const std::string conflict, co_await version_conflict(cx, name, record));
+  co_return conflict.empty() ? Result<>() : fail(Code::UNAVAILABLE, "{}", conflict);
+}
+
+rt::Task<Result<std::string>> Placer::version_conflict(rt::Cx& cx, std::string name, Record record) {
+  const auto is_writer = [&](const mesh::Peer* peer) {
+    return offer_of(*peer, record.kind).version == record.notes.version &&
+           snapshot_version(record) <= record.notes.version;
+  };
+  if (std::ranges::all_of(providers(record), is_writer)) co_return "";
+  ASPEN_CO_TRY(const Rules rules, co_await read_rules(cx, *services_.node.store));
+  ASPEN_CO_TRY(const Reads reads, co_await services_.storage(name).reads_of_restart(cx, record));
+  const Result<Peers> otherwise_fit = eligible(providers(record), name, record, rules);
+  record.reads = reads;
+  if (!otherwise_fit || eligible(*otherwise_fit, name, record, rules)) co_return "";
+  const mesh::Peer& host = *otherwise_fit->front();
+  co_return fmt::format(
+      "host {} {}; start a host of that version or a compatible one, or run `aspen daemon accept`",
+      host.id().short_string(), check_guard(host, record).error().message);
+}
+
+rt::Task<Result<std::optional<NodeId>>> Placer::better_host(rt::Cx& cx, std::string name, Record record) {
+  ASPEN_CO_TRY(const Rules rules, co_await read_rules(cx, *services_.node.store));
+  // Its own host is the first, and so wins a tie. A cordoned one keeps its daemons.
+  const Peers peers = eligible(providers(record), name, record, rules).value_or(Peers());
+  if (std::ranges::count(peers, record.host, &mesh::Peer::id) == 0) co_return std::nullopt;
+  Rank request{record.kind, record.policy.group, record.policy.placement.spread, {record.host}};
+  for (const mesh::Peer* peer : peers) {
+    const KindOffer offer = offer_of(*peer, record.kind);
+    if (peer->id() != record.host && peer->state == mesh::State::alive && !offer.failing &&
+        offer.version == record.notes.version && request.candidates.size() < kCandidatesMax)
+      request.candidates.push_back(peer->id());
+  }
+  const std::vector<NodeId>& hosts = request.candidates;
+  if (hosts.size() == 1) co_return std::nullopt;
+  ASPEN_CO_TRY(const Report best,
+               co_await consult(cx, services_, std::ranges::min(hosts), name, request, kReservationTime));
+  co_return best.number == 0 || best.number >= hosts.size() ? std::nullopt
+                                                            : std::optional(hosts[best.number]);
 }
 
 Answer Placer::rank(const std::string& name, const Rank& request) {

@@ -26,6 +26,10 @@ class Placer {
                                   bool forced = false, std::set<NodeId> tried = {});
   // The error says why no host can restart the daemon. Nodes that lack its kind are not considered.
   rt::Task<Result<>> explain(rt::Cx& cx, std::string name, Record record);
+  // For a daemon without an owner. Empty unless it waits because the hosts do not understand it.
+  rt::Task<Result<std::string>> version_conflict(rt::Cx& cx, std::string name, Record record);
+  // A host of the running daemon's version that is strictly better than its own, if there is one.
+  rt::Task<Result<std::optional<NodeId>>> better_host(rt::Cx& cx, std::string name, Record record);
   Answer rank(const std::string& name, const Rank& request);
   Peers providers(const Record& record) const;
   // If this host has another version than the one that wrote the daemon's log: a host of that version.

@@ -28,8 +28,8 @@ rt::Task<void> ask_to_shut_down(rt::Cx& cx, Services& services, std::string name
 
 rt::Task<Result<>> shut_down_instance(rt::Cx& cx, Services& services, Instance& instance, Close request) {
   if (instance.owner().epoch != request.epoch) co_return fail(kFenced, "it has moved or restarted");
-  const Result<> prepared =
-      co_await within(cx, request.timeout, [&](rt::Cx& task) { return instance.prepare_shutdown(task); });
+  const Result<> prepared = co_await within(
+      cx, request.timeout, [&](rt::Cx& task) { return instance.prepare_shutdown(task, false); });
   const bool overdue = !prepared && prepared.error().code == Code::DEADLINE_EXCEEDED;
   for (Storage storage = services.storage(instance.name());;) {
     Result<Stored> stored = co_await storage.read(cx);

@@ -33,6 +33,11 @@ struct MemberInfo {
   std::string job = {};  // the id of a job child's latest job
 };
 
+struct Rebalanced {
+  uint64_t daemons = 0;
+  uint64_t moved = 0;
+};
+
 struct HostInfo {
   NodeId id;
   std::string state;  // "active", "cordoned", "draining" or "drained"

@@ -3,11 +3,11 @@
 // The table of senders keeps the marks that it evicts. A mark is released once its daemon has recorded the
 // delivery, or is gone. A mark has only a hash of the name, so many are checked against one listing.
 #include "core/base/loss.h"
-#include "core/modules/daemon/instance.h"
+#include "core/modules/daemon/checkpoints.h"
 
 namespace aspen::daemon {
 
-rt::Task<Result<>> Instance::save_outlived(rt::Cx& cx) {
+rt::Task<Result<>> Checkpoints::save_outlived(rt::Cx& cx) {
   if (saving_->outlived.empty()) co_return Result<>();
   if (core_.inbox.senders().outlived().size() >= release_at_) {
     release_at_ = SIZE_MAX;
@@ -17,14 +17,14 @@ rt::Task<Result<>> Instance::save_outlived(rt::Cx& cx) {
       co_return Result<>();
     });
   }
-  ASPEN_CO_TRY(const bool able, co_await keeps_work(cx));
+  ASPEN_CO_TRY(const bool able, co_await services_.can_keep_work(cx, name_));
   if (able) co_return co_await storage_.write_outlived(cx, owner_, saving_->id, saving_->outlived);
   report_loss("{} has over {} senders, so a replayed output could arrive twice; upgrade all members",
               label(name_), kSendersMax);
   co_return Result<>();
 }
 
-rt::Task<Result<>> Instance::release_outlived(rt::Cx& cx) {
+rt::Task<Result<>> Checkpoints::release_outlived(rt::Cx& cx) {
   std::map<Origin, Mark> unseen = core_.inbox.senders().outlived();
   std::erase_if(unseen, [](const auto& one) { return one.first.is_log(); });
   ASPEN_CO_TRY(const std::vector<Bytes> prefixes, listable_prefixes(services_.node.identity.membership));

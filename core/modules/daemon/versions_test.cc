@@ -1,0 +1,125 @@
+// Deploys under the defaults of 0.5, closing hosts and balance, on whole nodes.
+#include <gmock/gmock.h>
+
+#include "core/modules/admin/admin.h"
+#include "core/modules/daemon/test_node.h"
+#include "core/modules/fleet/fleet.h"
+
+namespace aspen::daemon {
+namespace {
+
+class Deploys : public node::ClusterTest {
+ protected:
+  DaemonNode client() {
+    node::NodeOptions own = options(node::Mode::client, "", ticket_);
+    own.defaults = Defaults::of("0.5").value();
+    return DaemonNode(open(own));
+  }
+  // An earlier program ends as in a crash.
+  static void deploy(DaemonNode& node, uint32_t version, std::vector<uint32_t> compatible = {}) {
+    if (node.program) node.unregister();
+    node.version = version;
+    node.compatible = std::move(compatible);
+    node.host();
+  }
+  static void retire(DaemonNode& node) {
+    node.node->post(
+        [id = node.program->registration](module::ModuleSet& all) { all.get<Daemons>().retire(id); });
+  }
+  bool waits_for(const std::string& part) {
+    return eventually([&] { return member_.info().problem.contains("not `compatible` with the " + part); });
+  }
+  std::string accept() {
+    return outcome(member_.with<admin::Admin, admin::ForcedAction>(
+        [](admin::Admin& admin, rt::Cx& cx) { return admin.force(cx, "accept", "d", {}); },
+        DaemonNode::kPatience));
+  }
+  Result<Rebalanced> rebalance(const std::string& kind = "") {
+    return member_.with<Fleet, Rebalanced>(
+        [&](Fleet& fleet, rt::Cx& cx) { return fleet.rebalance(cx, kind); }, DaemonNode::kPatience);
+  }
+
+  DaemonNode member_{std::move(cluster(1)[0])};
+  DaemonNode a_{client()};
+  DaemonNode b_{client()};
+};
+
+TEST_F(Deploys, OnlyCompatibleCodeReplaysEvents) {
+  deploy(a_, 1);
+  ASSERT_EQ(a_.spawn(), "ok");
+  EXPECT_EQ(member_.send("a"), "ok");
+  deploy(a_, 2);
+  EXPECT_TRUE(waits_for("events of version 1"));
+  EXPECT_TRUE(
+      eventually([&] { return member_.call("?", "d", kSecond / 4).contains("aspen daemon accept"); }));
+  EXPECT_EQ(a_.program->objects, 0U);
+  deploy(a_, 2, {1});
+  EXPECT_EQ(member_.call("?"), "a");
+  EXPECT_EQ(member_.info().problem, "");
+  deploy(a_, 3, {2});
+  EXPECT_EQ(member_.call("?"), "a");
+  EXPECT_EQ(a_.program->events, 0U);
+}
+
+TEST_F(Deploys, ANewerSnapshotWaitsForAnAcceptThatCountsOnce) {
+  deploy(a_, 2);
+  ASSERT_EQ(a_.spawn(), "ok");
+  EXPECT_EQ(member_.call("a"), "1");
+  deploy(b_, 1);
+  EXPECT_THAT(member_.migrate(b_), testing::ContainsRegex("^NOT_FOUND.*snapshot of version 2"));
+  retire(a_);
+  EXPECT_TRUE(waits_for("snapshot of version 2"));
+  EXPECT_EQ(accept(), "ok");
+  EXPECT_EQ(member_.call("b"), "2");
+  deploy(b_, 3);
+  EXPECT_TRUE(waits_for("events of version 1"));
+  deploy(b_, 1);
+  EXPECT_EQ(member_.call("?"), "ab");
+}
+
+TEST_F(Deploys, OlderDefaultsReadItAndWarn) {
+  deploy(member_, 1);
+  ASSERT_EQ(member_.spawn(), "ok");
+  EXPECT_EQ(member_.call("a"), "1");
+  deploy(member_, 2);
+  EXPECT_EQ(member_.call("?"), "a");
+  EXPECT_THAT(member_.info().problem, testing::HasSubstr("version 2 has read the events of version 1"));
+  EXPECT_EQ(accept(), "ok");
+  EXPECT_EQ(member_.info().problem, "");
+}
+
+TEST_F(Deploys, AClosingHostSavesAllBeforeItMovesAny) {
+  constexpr size_t kCount = 2 * kMovesMax;
+  deploy(a_, 1);
+  for (size_t i = 0; i < kCount; ++i) {
+    ASSERT_EQ(a_.spawn(std::to_string(i)), "ok");
+    EXPECT_EQ(member_.call("a", std::to_string(i)), "1");
+  }
+  b_.hangs = WorkKind::restore;
+  deploy(b_, 2);
+  retire(a_);
+  ASSERT_TRUE(eventually([&] { return b_.program->restores > 0; }));
+  b_.hangs = TestProgram::kNothing;
+  a_.unregister();
+  deploy(b_, 2, {1});
+  for (size_t i = 0; i < kCount; ++i) EXPECT_EQ(member_.call("?", std::to_string(i)), "a");
+  EXPECT_EQ(b_.program->events, 0U);
+}
+
+TEST_F(Deploys, ARebalanceKeepsPinsAndVersionsAndThenMovesNothing) {
+  deploy(member_, 1);
+  for (size_t i = 0; i < 12; ++i) {
+    const SpawnOptions options{.on = i < 8 ? std::optional(member_.id()) : std::nullopt};
+    ASSERT_EQ(member_.spawn_with(options, std::to_string(i)), "ok");
+  }
+  deploy(a_, 2);
+  EXPECT_EQ(rebalance().value().moved, 0U);
+  deploy(b_, 1);
+  EXPECT_EQ(rebalance("log").value().moved, 4U);
+  EXPECT_EQ(b_.program->objects, 4U);
+  EXPECT_EQ(rebalance().value().moved, 0U);
+  EXPECT_EQ(rebalance("other").error().code, Code::NOT_FOUND);
+}
+
+}  // namespace
+}  // namespace aspen::daemon
