@@ -68,7 +68,8 @@ void Cluster::start_client(Machine& machine) {
   machine.start({.mode = node::Mode::client,
                  .ticket = ticket_,
                  .blob_chunk_bytes = options_.blob_chunk_bytes,
-                 .key_file = keeps_key ? machine.address() : ""});
+                 .key_file = keeps_key ? machine.address() : "",
+                 .defaults = options_.client_defaults});
 }
 
 bool Cluster::form() {

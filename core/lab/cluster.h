@@ -40,6 +40,7 @@ struct ClusterOptions {
   size_t data_members = 0;                     // after `members`
   // Changes the options of a member before each of its starts.
   std::function<void(const Machine&, node::NodeOptions&)> configure = {};
+  Defaults client_defaults = {};
 };
 
 class Cluster {

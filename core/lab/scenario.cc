@@ -38,6 +38,7 @@
 #include "core/lab/workloads/lease_load.h"
 #include "core/lab/workloads/lock_load.h"
 #include "core/lab/workloads/mesh_load.h"
+#include "core/lab/workloads/output_load.h"
 #include "core/lab/workloads/ownership_load.h"
 #include "core/lab/workloads/payment_load.h"
 #include "core/lab/workloads/queue_load.h"
@@ -118,6 +119,22 @@ Scenario with_hosts(ScenarioInfo info, DurationNs pause_mean = 200 * kMillisecon
           .script = writer,
           .every = every,
           .load = load<L>};
+}
+
+Scenario with_rooms(ScenarioInfo info, bool orderly) {
+  return {.info = std::move(info),
+          .clients = 1,
+          .duration = 20 * kSecond,
+          .faults = orderly ? FaultSet::none() : FaultSet::all(),
+          .cluster = {.client_machines = OutputLoad::kMachines,
+                      .clients_fail = true,
+                      .client_defaults = Defaults::of("0.5").value()},
+          .pause_mean = kSecond,
+          .script = writer,
+          .every = 100 * kMillisecond,
+          .load = [orderly](World& world, Cluster& cluster) {
+            return std::make_unique<OutputLoad>(world, cluster, orderly);
+          }};
 }
 
 // A member is removed by a committed change, its stores are emptied, and it joins again as a new one. Or the
@@ -388,6 +405,11 @@ const std::vector<Scenario>& table() {
       with_hosts<DeployLoad>(
           {"daemon-deploy", "changed code is deployed during migrations, drains and crashes"},
           500 * kMillisecond, 100 * kMillisecond),
+      with_rooms(
+          {"daemon-outputs", "hosts of four versions and subscribers fail; outputs arrive or are counted"},
+          false),
+      with_rooms({"daemon-handovers", "hosts close in order beside slow subscribers; no output repeats"},
+                 true),
       with_hosts<PaymentLoad>({"daemon-payments", "failed events and outputs are kept, and count once"},
                               500 * kMillisecond, 100 * kMillisecond),
       with_hosts<FleetLoad>(

@@ -86,7 +86,7 @@ rt::Task<Result<>> ChannelLoad::write(rt::Cx& cx, Visit at) {
     outcome = co_await publish(cx, at, writer);
   }
   if (!at.dead() && outcome && at.random.chance(0.2)) {
-    module::Ordered<> flush = at.engine->modules().get<channel::Channels>().flush();
+    module::Ordered<> flush = at.engine->modules().get<channel::Channels>().flush_with(false, "");
     outcome = co_await flush(cx);
   }
   if (!at.dead()) writer.busy = false;
