@@ -12,6 +12,7 @@ type Daemons struct {
 	node         *Node
 	eventTimeout time.Duration
 	signed       bool
+	compatible   *[]uint32 // a pointer keeps Daemons comparable
 }
 
 // Daemons gives access to the network's daemons.

@@ -31,7 +31,7 @@ func TestDaemonEffects(t *testing.T) {
 			wantEqual(t, event.Send("sink", event.Data), nil)
 			wantEqual(t, event.CancelTimer(event.Source), nil)
 		case event.Daemon == "ticker":
-			wantEqual(t, event.SetTimer("tick", 0, time.Hour, event.Data), nil)
+			wantEqual(t, event.SetTimer("tick", -time.Second, time.Hour, event.Data), nil)
 		}
 	}
 	must(host.Daemons().Register(ctx, "k", func() Daemon { return &controlledCounter{counter{observe: observe}, controls} }))
@@ -57,6 +57,13 @@ func TestDaemonEffects(t *testing.T) {
 	wantFailure(t, slow.Send(ctx, []byte("1")), ErrBackpressure, "mailbox")
 	close(proceed)
 	wantEqual(t, <-controls, DaemonBackpressureOn)
+}
+
+func TestAnInvalidNameFailsTheEventAlthoughItsErrorIsIgnored(t *testing.T) {
+	ctx, daemons := background(t), embedded(t).Daemons()
+	observe := func(_ context.Context, event DaemonEvent) { _ = event.Publish("a\x00b", nil) }
+	must(daemons.Register(ctx, "k", func() Daemon { return &counter{observe: observe} }))
+	wantFailure(t, errorOf(must(daemons.Spawn(ctx, "k", "d")).Call(ctx, []byte("1"))), ErrRemote, "NUL")
 }
 
 func TestDaemonCannotIssueOperatorCommands(t *testing.T) {

@@ -4,6 +4,7 @@ package aspen
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -48,9 +49,10 @@ type DaemonEvent struct {
 }
 
 type openDaemonEvent struct {
-	host  *apiDaemonHost
-	work  uint64
-	ended atomic.Bool
+	host    *apiDaemonHost
+	work    uint64
+	ended   atomic.Bool
+	invalid atomic.Pointer[error] // of a name with NUL, which never reaches the engine's check
 }
 
 func toDaemonEvent(work apiDaemonWork, open *openDaemonEvent) DaemonEvent {
@@ -72,6 +74,7 @@ func (e DaemonEvent) Send(daemon string, data []byte) error {
 }
 
 // SetTimer sets or replaces a timer. It is due at e.Time plus delay, and then once per period unless that is 0.
+// With a negative delay it fires at once.
 func (e DaemonEvent) SetTimer(name string, delay, period time.Duration, data []byte) error {
 	return e.emit(apiEffectSetTimer, name, data, delay, period)
 }
@@ -88,7 +91,12 @@ func (e DaemonEvent) emit(effect int32, name string, data []byte, delay, period 
 	if e.open == nil || e.open.ended.Load() {
 		return localError(ErrInvalidArgument, "an event can have effects only while Process or OnExit handles it")
 	}
-	return apiDaemonHostEmit(e.open.host, e.open.work, effect, name, data, delay, period)
+	err := apiDaemonHostEmit(e.open.host, e.open.work, effect, name, data, delay, period)
+	if err != nil && strings.ContainsRune(name, 0) {
+		invalid := err
+		e.open.invalid.CompareAndSwap(nil, &invalid)
+	}
+	return err
 }
 
 // The context of a replayed event has that event under this key.

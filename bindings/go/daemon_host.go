@@ -70,7 +70,17 @@ type RegisterOptions struct {
 // WithEventTimeout returns Daemons whose registrations limit the time of one event. An event that takes longer is
 // quarantined, its context is cancelled, and its daemon restarts without it.
 func (d *Daemons) WithEventTimeout(limit time.Duration) *Daemons {
-	return &Daemons{node: d.node, eventTimeout: limit, signed: d.signed}
+	with := *d
+	with.eventTimeout = limit
+	return &with
+}
+
+// WithCompatible returns Daemons whose registrations may replay the events, and restore the snapshots, of up to 64 other
+// versions of their kind.
+func (d *Daemons) WithCompatible(versions ...uint32) *Daemons {
+	with, own := *d, append([]uint32(nil), versions...)
+	with.compatible = &own
+	return &with
 }
 
 // RegisterWith is Register with options.
@@ -78,7 +88,11 @@ func (d *Daemons) RegisterWith(ctx context.Context, kind string, o RegisterOptio
 	if create == nil {
 		return nil, localError(ErrInvalidArgument, "Register needs a function that creates the daemon")
 	}
-	handle, err := apiDaemonRegister(ctx, d.node, kind, true, o.Version, o.Names, d.eventTimeout, d.signed, nil)
+	var compatible []uint32
+	if d.compatible != nil {
+		compatible = *d.compatible
+	}
+	handle, err := apiDaemonRegister(ctx, d.node, kind, true, o.Version, o.Names, d.eventTimeout, d.signed, compatible)
 	if err != nil {
 		return nil, err
 	}
@@ -91,16 +105,17 @@ func (d *Daemons) RegisterWith(ctx context.Context, kind string, o RegisterOptio
 // DaemonOptions are optional in App.Daemon.
 type DaemonOptions struct {
 	Version      uint32        // as in Daemons.RegisterVersion
+	Compatible   []uint32      // as in Daemons.WithCompatible
 	Names        []string      // as in RegisterOptions
 	EventTimeout time.Duration // as in Daemons.WithEventTimeout; 0: no limit
-	Signed       bool          // its daemons get identities and sign their outputs
+	Signed       bool          // as in Daemons.WithSigning
 }
 
 // Daemon declares a kind of daemons as in Daemons.Register. A stop saves the daemons and moves them to other hosts.
 func (a *App) Daemon(kind string, create func() Daemon, options ...DaemonOptions) {
 	o := lastOrZero(options)
 	a.declare("daemon", kind, create == nil, func(ctx context.Context, _ *Node) (startedHandler, error) {
-		daemons := a.OwnStore().Daemons().WithEventTimeout(o.EventTimeout)
+		daemons := a.OwnStore().Daemons().WithCompatible(o.Compatible...).WithEventTimeout(o.EventTimeout)
 		daemons.signed = o.Signed
 		host, err := daemons.RegisterWith(ctx, kind, RegisterOptions{Version: o.Version, Names: o.Names}, create)
 		if err != nil {
@@ -200,7 +215,7 @@ func (i *daemonInstance) drain() {
 
 var daemonFailures failureLog
 
-func (i *daemonInstance) process(work apiDaemonWork) ([]byte, error) {
+func (i *daemonInstance) process(work apiDaemonWork) (reply []byte, err error) {
 	event := toDaemonEvent(work, &openDaemonEvent{host: i.host.handle, work: work.id})
 	defer event.open.ended.Store(true)
 	ctx := inHandler(i.ctx, work.handler)
@@ -208,9 +223,14 @@ func (i *daemonInstance) process(work apiDaemonWork) ([]byte, error) {
 		ctx = context.WithValue(ctx, replayKey{}, event)
 	}
 	if i.host.handle.node.intercepts() {
-		return i.intercepted(ctx, work.event, event)
+		reply, err = i.intercepted(ctx, work.event, event)
+	} else {
+		reply, err = i.deliver(ctx, work.event, event)
 	}
-	return i.deliver(ctx, work.event, event)
+	if invalid := event.open.invalid.Load(); invalid != nil && err == nil {
+		return nil, *invalid
+	}
+	return reply, err
 }
 
 func (i *daemonInstance) intercepted(ctx context.Context, kind int32, event DaemonEvent) (reply []byte, err error) {

@@ -6,7 +6,9 @@ import "context"
 
 // WithSigning returns Daemons whose registrations are signed: their daemons get identities and sign their outputs.
 func (d *Daemons) WithSigning() *Daemons {
-	return &Daemons{node: d.node, eventTimeout: d.eventTimeout, signed: true}
+	with := *d
+	with.signed = true
+	return &with
 }
 
 // Identity is that of a signed daemon, for its whole life. It is empty for other daemons.

@@ -61,7 +61,7 @@ func TestDaemonRestoresAnotherVersion(t *testing.T) {
 	account := must(daemons.Spawn(ctx, "account", "a"))
 	wantTotal(t, account, 5, 5)
 	first.Close()
-	must(daemons.RegisterVersion(ctx, "account", 2, func() Daemon { return &cents{} }))
+	must(daemons.WithCompatible(1, 3).RegisterVersion(ctx, "account", 2, func() Daemon { return &cents{} }))
 	wantTotal(t, account, 1, 501)
 }
 
