@@ -103,7 +103,7 @@ func (a *Actors) register(ctx context.Context, kind string, create func() any, o
 	if err != nil {
 		return nil, err
 	}
-	a.node.hostsDaemons.Store(true)
+	a.node.hostsActors.Store(true)
 	go host.serve()
 	return host, nil
 }

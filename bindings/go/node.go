@@ -357,15 +357,22 @@ func (n *Node) Status(ctx context.Context) (*Status, error) {
 	return status, nil
 }
 
-// lateCloseWait is how long Close waits if its context is done already.
-const lateCloseWait = time.Second
+// How long Close waits if its context is done already.
+const (
+	lateHandOverWait = defaultGrace
+	lateCloseWait    = time.Second
+)
 
 // Close ends all operations of the node with ErrShutdown, hands leadership on and closes the data; the state machines of
 // its groups are not used any more then. It may be called again. When ctx is done before the node is closed, Close
 // returns and the closing goes on. If ctx is done from the start, as in a deferred Close after a signal, Close still
-// waits up to a second, so that the last messages are sent before the program exits.
+// takes up to 25 s to save and move the node's daemons. It then waits up to a second, so that the last messages are sent
+// before the program exits.
 func (n *Node) Close(ctx context.Context) error {
 	patience := ctx
+	if ctx.Err() != nil {
+		n.handOverLate()
+	}
 	if ctx.Err() != nil && defaultsOf(n.defaults).lateClose == "wait" {
 		var cancel context.CancelFunc
 		patience, cancel = context.WithTimeout(context.Background(), lateCloseWait)
@@ -375,7 +382,7 @@ func (n *Node) Close(ctx context.Context) error {
 		_ = apiRpcDrain(ctx, n) // the node closes even if this fails
 	}
 	for _, store := range n.storeHandles() {
-		if store.hostsDaemons.Load() {
+		if store.hostsDaemons.Load() || store.hostsActors.Load() {
 			_ = apiDaemonHandOver(ctx, n.in(store)) // daemons that do not move restart on other hosts
 		}
 	}
@@ -389,6 +396,23 @@ func (n *Node) Close(ctx context.Context) error {
 		}
 		return contextError(ctx, "while the node was closing; it goes on")
 	}
+}
+
+// handOverLate keeps the next version of the program from replaying the events of this one.
+func (n *Node) handOverLate() {
+	ctx, cancel := context.WithTimeout(context.Background(), lateHandOverWait)
+	defer cancel()
+	var stores sync.WaitGroup
+	for _, store := range n.storeHandles() {
+		if store.hostsDaemons.Load() {
+			stores.Add(1)
+			go func(node *Node) {
+				defer stores.Done()
+				_ = apiDaemonHandOver(ctx, node) // daemons that do not move restart on other hosts
+			}(n.in(store))
+		}
+	}
+	stores.Wait()
 }
 
 func (n *Node) beginClose() {

@@ -19,6 +19,7 @@ type storeHandle struct {
 	pointer      *C.aspen_node_t
 	storeName    string
 	hostsDaemons atomic.Bool
+	hostsActors  atomic.Bool
 }
 
 // StoreInfo describes a named store.
