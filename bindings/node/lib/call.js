@@ -45,6 +45,13 @@ function nanoseconds(ms, what) {
   return Math.max(1, Math.round(ms * 1e6));
 }
 
+// The same of a timer's delay. A time that has passed is due at once.
+function delayNanoseconds(ms, what) {
+  if (typeof ms !== 'number') throw new TypeError(`${what} must be a number of milliseconds`);
+  if (!(ms <= MS_MAX)) throw new RangeError(`${what} is ${ms}; it must be a number of at most ${MS_MAX}`);
+  return ms <= 0 ? 0 : nanoseconds(ms, what);
+}
+
 // A revision or lease.
 function uint64(value, what) {
   if (value === undefined) return undefined;
@@ -163,5 +170,5 @@ function collectSoon() {
 
 module.exports = {
   attachedLease, bytes, text, nanoseconds, uint64, count, checkOptions, checkSignal, collect, collectSoon, fenceOf,
-  leaseNumber, newTag, run, runOn,
+  delayNanoseconds, leaseNumber, newTag, run, runOn,
 };

@@ -10,7 +10,7 @@ test('a timer sends outputs that verify', async (t) => {
   await node.daemons.register('relay', class extends Counter {
     process(event) {
       if (event.daemon === 'sink') received.push(event);
-      else if (event.kind === 'message') event.setTimer('tick', 0, { data: '1', everyMs: 10 });
+      else if (event.kind === 'message') event.setTimer('tick', -5, { data: '1', everyMs: 10 });
       else event.send('sink', String(++this.total));
       if (this.total === 3) event.cancelTimer('tick');
     }

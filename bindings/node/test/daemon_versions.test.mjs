@@ -44,12 +44,13 @@ test('the restored version is not a field', async (t) => {
   }
   for (const version of [-1, 2 ** 32, 1.5, '2', 2n, null]) {
     await assert.rejects(daemons.register('k', Frozen, { version }), /version .*must be/);
+    await assert.rejects(daemons.register('k', Frozen, { compatible: [version] }), /compatible version .*must be/);
   }
   const first = await daemons.register('k', Frozen, { version: 1 });
   const daemon = await daemons.spawn('k', 'd');
   assert.equal(String(await daemon.call('')), 'undefined {"seen":[]}');
   first.close();
-  await daemons.register('k', Frozen, { version: 2 });
+  await daemons.register('k', Frozen, { version: 2, compatible: [1, 3] });
   assert.equal(String(await daemon.call('')), '1 {"seen":[1]}');
 });
 

@@ -4,7 +4,7 @@
 
 const { JsonState, ownFormat } = require('./actor_state.js');
 const api = require('../generated/api_gen.js');
-const { bytes, nanoseconds, text } = require('../call.js');
+const { bytes, delayNanoseconds, nanoseconds, text } = require('../call.js');
 const { AspenError } = require('../error.js');
 const { FailureLog } = require('../base/failure.js');
 const { describe, receive } = require('../base/inbound.js');
@@ -86,7 +86,7 @@ class ActorContext {
     const { args, everyMs, name = '' } = knownOptions(
       /** @type {aspen.ActorTimerOptions & aspen.CallOptions} */ (options), 'args', 'everyMs', 'name');
     this.#emit(api.ACTOR_EFFECT_SET_TIMER, text(name, 'name'), '', text(method, 'method'), encodeArguments(args),
-      typeof delayMs === 'number' && delayMs <= 0 ? 0 : nanoseconds(delayMs, 'delayMs'), nanoseconds(everyMs, 'everyMs'));
+      delayMs === undefined ? 0 : delayNanoseconds(delayMs, 'delayMs'), nanoseconds(everyMs, 'everyMs'));
   }
 
   /** @type {aspen.ActorContext['cancelTimer']} */

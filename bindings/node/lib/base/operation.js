@@ -47,10 +47,10 @@ function invoke(operation, handle, options, ...args) {
   return run((/** @type {number} */ tag) => operation(handle, tag, timeoutNs, ...args), signal);
 }
 
-/** @type {(version?: unknown) => number} */
-function kindVersion(version = 0) {
-  if (typeof version !== 'number') throw new TypeError('version must be a number');
-  if (version !== version >>> 0) throw new RangeError(`version is ${version}; it must be whole, from 0 to 2^32-1`);
+/** @type {(version?: unknown, what?: string) => number} */
+function kindVersion(version = 0, what = 'version') {
+  if (typeof version !== 'number') throw new TypeError(`${what} must be a number`);
+  if (version !== version >>> 0) throw new RangeError(`${what} is ${version}; it must be whole, from 0 to 2^32-1`);
   return version;
 }
 

@@ -260,11 +260,13 @@ class Daemons extends Supervising {
     for (const name of ['process', 'onExit', 'onControl', 'restore', 'restoreFrom']) {
       refuseGenerator(Object.getOwnPropertyDescriptor(Class.prototype, name)?.value, `the daemon's ${name}()`);
     }
-    const { version, names, eventTimeoutMs, signed, ...call } =
-      knownOptions(options, 'version', 'names', 'eventTimeoutMs', 'signed');
+    const { version, compatible = [], names, eventTimeoutMs, signed, ...call } =
+      knownOptions(options, 'version', 'compatible', 'names', 'eventTimeoutMs', 'signed');
+    if (!Array.isArray(compatible)) throw new TypeError('compatible must be an array of versions');
     const handle = await invoke(
       api.daemonRegister, this.#owner.handle, call, text(kind, 'kind'), true, kindVersion(version), prefixList(names),
-      nanoseconds(eventTimeoutMs, 'eventTimeoutMs'), Boolean(signed), [],
+      nanoseconds(eventTimeoutMs, 'eventTimeoutMs'), Boolean(signed),
+      Array.from(compatible, (other) => kindVersion(other ?? null, 'a compatible version')),
     );
     this.#owner.hostsDaemons = true;
     return new DaemonHost(this.#owner, handle, kind, Class);

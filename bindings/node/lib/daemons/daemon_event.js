@@ -4,7 +4,7 @@
 const { OwnStorage } = require('../base/storages.js');
 
 const api = require('../generated/api_gen.js');
-const { bytes, nanoseconds, text } = require('../call.js');
+const { bytes, delayNanoseconds, nanoseconds, text } = require('../call.js');
 const { AspenError } = require('../error.js');
 const { knownOptions } = require('../base/operation.js');
 
@@ -15,11 +15,14 @@ const EVENT_KINDS = ['message', 'timer', 'exit', 'down', 'drain', 'shutdown', 'b
 
 /**
  * `replayer` is the daemon's name while it replays an event, or else empty.
- * @type {import('node:async_hooks').AsyncLocalStorage<{ replayer: string }>}
+ * @type {import('node:async_hooks').AsyncLocalStorage<{ replayer: string, busy: boolean }>}
  */
 const inDaemon = new OwnStorage();
 
 const replayer = () => inDaemon.getStore()?.replayer ?? '';
+
+/** An exit from here is a crash. A hand-over would hide it from the engine, which counts crashes to find a fatal event. */
+const inDaemonMethod = () => inDaemon.getStore()?.busy === true;
 
 /** Guards operator commands, which every replay would issue again. */
 function refuseInDaemon() {
@@ -66,7 +69,7 @@ class DaemonEvent {
   /** @type {aspen.DaemonEvent['setTimer']} */
   setTimer(name, delayMs, options) {
     const { data, everyMs } = knownOptions(/** @type {typeof options & aspen.CallOptions} */ (options), 'data', 'everyMs');
-    const delayNs = delayMs === 0 ? 0 : nanoseconds(delayMs ?? null, 'delayMs');
+    const delayNs = delayNanoseconds(delayMs, 'delayMs');
     this.#emit(api.EFFECT_SET_TIMER, text(name, 'name'), data, delayNs, nanoseconds(everyMs, 'everyMs'));
   }
 
@@ -90,4 +93,4 @@ class DaemonEvent {
   }
 }
 
-module.exports = { DaemonEvent, EVENT_KINDS, inDaemon, refuseInDaemon, replayer };
+module.exports = { DaemonEvent, EVENT_KINDS, inDaemon, inDaemonMethod, refuseInDaemon, replayer };

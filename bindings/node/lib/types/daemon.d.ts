@@ -36,7 +36,7 @@ export interface DaemonEvent {
   publish(channel: string, data?: Bytes): void;
   /** Sends an output to the daemon of that name. */
   send(daemon: string, data?: Bytes): void;
-  /** Sets or replaces a timer. It is due `delayMs` after `timeMs`, and then every `everyMs`. */
+  /** Sets or replaces a timer. It is due `delayMs` after `timeMs`, or at once if that is negative, and then every `everyMs`. */
   setTimer(name: string, delayMs: number, options?: { data?: Bytes | undefined; everyMs?: number | undefined }): void;
   cancelTimer(name: string): void;
   /** Ends the daemon after this event and keeps its state. With a reason, the exit is a failure. */
@@ -83,6 +83,8 @@ export interface RegisterOptions extends CallOptions {
    * reply or an output. With 0, the default, it stops only if one of them throws and the other does not.
    */
   version?: number | undefined;
+  /** Up to 64 other versions whose events this code may replay, and whose snapshots it may restore. */
+  compatible?: readonly number[] | undefined;
   /** Hosts only the daemons whose names start with one of these prefixes; by default any. */
   names?: readonly string[] | undefined;
   /** An event that takes longer is quarantined, and its daemon restarts without it. By default there is no limit. */

@@ -6,7 +6,7 @@ const { methodProxy } = require('../actors/actor.js');
 const { encodeArguments } = require('../actors/actor_host.js');
 const api = require('../generated/api_gen.js');
 const { JOBS_CHILD_OPTIONS, jobsChildOptions } = require('../generated/named_gen.js');
-const { nanoseconds, text } = require('../call.js');
+const { delayNanoseconds, nanoseconds, text } = require('../call.js');
 const { Attempt, decodeValue, encodeValue } = require('../jobs/job_attempt.js');
 const { stepPolicy } = require('../jobs/job_policy.js');
 const { knownOptions } = require('../base/operation.js');
@@ -80,8 +80,7 @@ function stepRequest({ ordered, rules }, name, run, third, fourth) {
 
 /** @type {(ms: number) => Request} */
 function sleepRequest(ms) {
-  if (typeof ms !== 'number') throw new TypeError('ms must be a number of milliseconds');
-  return { kind: api.JOBS_COMMAND_SLEEP, durationNs: ms <= 0 ? 0 : nanoseconds(ms, 'ms') };
+  return { kind: api.JOBS_COMMAND_SLEEP, durationNs: delayNanoseconds(ms, 'ms') };
 }
 
 /** @type {(name: string, options?: Typed) => Request} */

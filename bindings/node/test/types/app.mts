@@ -12,7 +12,7 @@ app.consumer('plain', (item) => item.token, { concurrency: 2 });
 app.consumer('typed', aspen.typed('instant', (due, item) => due.getTime() + item.attempt));
 app.subscriber('plain', (message) => message.channel, { group: 'all' });
 app.subscriber('typed', aspen.typed(['string'], (names, message) => names.includes(message.channel)));
-app.daemon('room', class { process() {} snapshot() { return ''; } restore() {} }, { version: 2 });
+app.daemon('room', class { process() {} snapshot() { return ''; } restore() {} }, { version: 2, compatible: [1] });
 app.onStop(() => app.node.publish('bye', app.handlers.join()));
 // @ts-expect-error a message has no attempt
 app.subscriber('typed', aspen.typed('string', (_, message) => message.attempt));
