@@ -16,7 +16,11 @@ function load() {
       const addon = require(file);
       // Cleanup hooks do not run at process.exit(): nodes are closed here, so that leadership is handed on and
       // directories are released whichever way a program ends.
-      require('./base/exit.js').closeAtExit(() => addon.shutDown());
+      const { handOverAtExit } = require('./daemons/daemon_exit.js');
+      require('./base/exit.js').closeAtExit(() => {
+        handOverAtExit();
+        addon.shutDown();
+      });
       return addon;
     } catch (error) {
       throw new Error(`aspen: cannot load ${file}: ${error.message}. ${remedy()}`, { cause: error });

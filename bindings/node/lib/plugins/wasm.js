@@ -2,6 +2,9 @@
 'use strict';
 
 const api = require('../generated/api_gen.js');
+const native = /** @type {Record<string, Function>} */ (require('../native.js'));
+const { inDaemonMethod } = require('../daemons/daemon_event.js');
+const { handOvers, settledNow } = require('../daemons/daemon_exit.js');
 const { bytes, count, nanoseconds, text } = require('../call.js');
 const { decodeValue, encodeValue } = require('../jobs/job_attempt.js');
 const { invoke, kindVersion, knownOptions, prefixList } = require('../base/operation.js');
@@ -10,6 +13,20 @@ const { invoke, kindVersion, knownOptions, prefixList } = require('../base/opera
 /** @import { Owner } from '../base/operation.js' */
 
 const GRANT = ['pool', 'allow', 'memoryBytes', 'fuel', 'children', 'timeLimitMs', 'directories'];
+
+/**
+ * It lasts until the node closes, because the process may end while the daemons of a closed host still move.
+ * @param {WeakRef<Owner>} host
+ */
+function addHandOver(host) {
+  const begin = () => {
+    const owner = host.deref();
+    const moved = owner && !inDaemonMethod() && api.daemonHandOver(owner.handle, native.newTag(), 0);
+    return { poll: () => native.drain() > 0 || !settledNow(moved), unsaved: () => [] };
+  };
+  handOvers.add(begin);
+  host.deref()?.closers?.add(() => handOvers.delete(begin));
+}
 
 /** @type {(value: number | undefined, what: string) => number} */
 const count32 = (value, what) => Math.min(count(value, what) ?? 0, 2 ** 32 - 1);
@@ -70,6 +87,7 @@ class Wasm {
     // The engine does the work, so nothing else would keep the process and the handle alive.
     const alive = setInterval(() => this.#owner.closed && close(), 2 ** 31 - 1);
     const closers = (this.#owner.closers ??= new Set());
+    if (!native.simulator) addHandOver(new WeakRef(this.#owner));
     const close = () => {
       closers.delete(close);
       clearInterval(alive);
