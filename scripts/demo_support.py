@@ -83,8 +83,8 @@ def install_python(environment: dict[str, str]) -> str:
     return python
 
 
-def install_node(environment: dict[str, str]) -> str:
-    project = os.path.join(WORK, "node")
+def install_node(environment: dict[str, str], work: str = WORK) -> str:
+    project = os.path.join(work, "node")
     shutil.rmtree(project, ignore_errors=True)
     os.makedirs(project)
     packed = checked(["npm", "pack", "--silent", "--pack-destination", project], "npm pack", env=environment, cwd=ROOT)

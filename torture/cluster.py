@@ -12,6 +12,7 @@ from members import Member, tie_to_parent
 from network import Network
 from operator_commands import Operator
 from orders import BILLING_STORE, PRODUCERS
+from rooms import DRIVER, HOSTS, READERS, Rooms
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 START_SECONDS_MAX = 60
@@ -56,11 +57,12 @@ def processes(hosts):
 class Cluster:
     def __init__(self, size, directory, tools, mutant=None):
         self.directory = directory
-        self.tools = tools  # paths: aspen, python, go, preload, checker, and with a mutant its library
+        self.tools = tools  # paths: aspen, python, go, room_host, preload, checker, and with a mutant its library
         names = [f"n{i + 1}" for i in range(size)] + [DATA_MEMBER]
         self.store_clients = list(STORE_CLIENTS)
         self.workers = ["worker1", "worker2"]
-        self.clients = [*self.store_clients, *PRODUCERS, *self.workers]
+        self.clients = [*self.store_clients, *PRODUCERS, *self.workers, *HOSTS, *READERS, DRIVER]
+        self.rooms = Rooms(self)
         self.auditors = {name: f"{AUDITOR}-{name}" for name in names}  # each reaches one member only
         self.network = Network([*names, *self.clients, AUDITOR, *self.auditors.values()])
         self.members = [Member(name, self.network, tools, directory, mutant, name == DATA_MEMBER) for name in names]
@@ -213,6 +215,7 @@ class Cluster:
     # --- the load ---
 
     def begin_load(self, seed):
+        self.rooms.begin(seed)
         start = str(time.monotonic_ns())
         for i, (client, (store, threads)) in enumerate(STORE_CLIENTS.items()):
             record = os.path.join(self.directory, client + ".jsonl")
@@ -305,15 +308,20 @@ class Cluster:
         """Ends the application; returns its counts and problems."""
         self.end_load(processes(PRODUCERS))
         counts, problems = {}, []
-        for program in PROGRAMS:
-            command = self.application(program, "check", *(self.receipts(name, program) for name in PRODUCERS))
-            command += self.worker_receipts(self.workers, program)
+        self.rooms.deploy_in_order()
+        checks = {
+            program: [*(self.receipts(name, program) for name in PRODUCERS), *self.worker_receipts(self.workers, program)]
+            for program in PROGRAMS
+        }
+        for program, arguments in {**checks, "outputs": self.rooms.check_arguments()}.items():
+            command = self.application(program, "check", *arguments)
             status, out, error = self.run(AUDITOR, command, ORDERS_SECONDS_MAX)
             if status != 0:
                 raise Violation(f"the orders of {program}.py cannot be checked: {error.strip()[-1000:]}")
             counts.update(json.loads(out))
             problems += counts.pop("problems")
         self.end_load(processes(self.workers))
+        self.rooms.end()
         problems += [f"the application has no {name} to check" for name, count in counts.items() if count == 0]
         return counts, problems
 

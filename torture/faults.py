@@ -9,8 +9,11 @@ succeeded, so what was acknowledged is never allowed to be lost.
 Availability is: majorities are killed, paused and cut off for a while.
 """
 
-from cluster import BRIDGE_VOTERS_MIN, NAMED_STORES
+import signal
+
+from cluster import BRIDGE_VOTERS_MIN, NAMED_STORES, Violation
 from fault_shim import HUNG
+from rooms import HOSTS, READERS
 
 
 class Fault:
@@ -363,10 +366,108 @@ class WrongClock(Clock):
         return f"{self.names(self.victims)} {hours:+} h"
 
 
+# --- hosts of daemons, and readers of their outputs ---
+
+
+class RestartReader(Fault):
+    kind = "restart-reader"
+    seconds = (0.2, 8.0)
+    ending, status = signal.SIGTERM, 0
+
+    def choose(self) -> str:
+        return self.random.choice(READERS)
+
+    def start(self) -> str:
+        self.cluster.check_load()
+        self.victim = self.choose()
+        self.process = self.cluster.loads.pop(self.victim)
+        self.process.send_signal(self.ending)
+        version = self.cluster.rooms.versions.get(self.victim)
+        return f"{self.ending.name}: {self.victim}" + (f", which returns as version {version}" if version else "")
+
+    def stop(self) -> None:
+        pass
+
+    def settled(self) -> bool:
+        if (status := self.process.poll()) is None:
+            return False
+        if status != self.status:
+            raise Violation(f"{self.victim} ended with status {status}: {self.cluster.client_log(self.victim)}")
+        if self.victim not in self.cluster.loads:
+            self.cluster.rooms.start(self.victim)
+        return self.cluster.rooms.is_ready(self.victim)
+
+
+class KillReader(RestartReader):
+    kind = "kill-reader"
+    ending, status = signal.SIGKILL, -signal.SIGKILL
+
+
+class KillHost(KillReader):
+    """In the middle of a deploy it is the newer host, whose snapshots the other one must not read."""
+
+    kind = "kill-host"
+    seconds = (0.2, 30.0)
+
+    def choose(self) -> str:
+        return max(self.random.sample(HOSTS, len(HOSTS)), key=self.cluster.rooms.versions.get)
+
+
+class Deploy(RestartReader):
+    """One step of a rolling deploy, so the hosts' versions differ after every other one."""
+
+    kind = "deploy"
+
+    def choose(self) -> str:
+        versions = self.cluster.rooms.versions
+        oldest = min(self.random.sample(HOSTS, len(HOSTS)), key=versions.get)
+        versions[oldest] += 1
+        return oldest
+
+
+class KillDeploy(Deploy):
+    """The old host leaves events that the new version must not replay."""
+
+    kind = "kill-deploy"
+    ending, status = signal.SIGKILL, -signal.SIGKILL
+
+
+class PauseReader(Fault):
+    kind = "pause-reader"
+    seconds = (8.0, 25.0)  # even two in a row stay below the minute after which a reliable subscriber is given up
+
+    def start(self) -> str:
+        self.victim = self.random.choice(READERS)
+        self.cluster.loads[self.victim].send_signal(signal.SIGSTOP)
+        return f"SIGSTOP: {self.victim}"
+
+    def stop(self) -> None:
+        self.cluster.loads[self.victim].send_signal(signal.SIGCONT)
+
+    def settled(self) -> bool:
+        return True
+
+
+class StallReader(PauseReader):
+    """Its node answers, but its program does not read."""
+
+    kind = "stall-reader"
+
+    def start(self) -> str:
+        self.victim = self.random.choice(READERS)
+        self.cluster.rooms.stall_switch(self.victim).touch()
+        return self.victim
+
+    def stop(self) -> None:
+        self.cluster.rooms.stall_switch(self.victim).unlink()
+
+
 PROCESS = {
     fault.kind: fault
     for fault in (Kill, KillMost, KillWorker, Pause, DiskFull, SlowDisk, HungDisk, Replace, Remove, RemoveDead)
 }
 NETWORK = {fault.kind: fault for fault in (Partition, OneWay, Loss, Delay, Clock, WrongClock)}
-LANES = {"processes": PROCESS, "network": NETWORK}
-KINDS = [*PROCESS, *NETWORK]
+HOST = {fault.kind: fault for fault in (KillHost, Deploy, KillDeploy)}
+READER = {fault.kind: fault for fault in (RestartReader, KillReader, PauseReader, StallReader)}
+LANES = {"processes": PROCESS, "network": NETWORK, "hosts": HOST, "readers": READER}
+KINDS = [kind for kinds in LANES.values() for kind in kinds]

@@ -1,7 +1,7 @@
 """When which fault begins and ends. No processes here: faults come from a function, time from the caller.
 
-Two lanes go on side by side, one for what befalls processes and disks, one for network and clocks, so that any two may
-meet. Each lane deals its kinds like cards: every kind once before one comes again.
+Lanes go on side by side, so that their faults meet: processes and disks, network and clocks, hosts of daemons, and their
+readers. Each lane deals its kinds like cards: every kind once before one comes again.
 """
 
 SHORT_SECONDS = 60.0  # of a run, for which the paces below are just quick enough to have every kind once

@@ -63,10 +63,10 @@ def excusing(*also: type[aspen.AspenError]) -> Iterator[dict[str, str]]:
         result.update(outcome=error.applied, error=error.code)
 
 
-def repeat(*steps: Callable[[], None]) -> None:
+def repeat(*steps: Callable[[], object]) -> None:
     """Runs each step in a loop on its own thread. The last turn starts after SIGTERM, when the cluster has healed."""
 
-    def loop(step: Callable[[], None]) -> None:
+    def loop(step: Callable[[], object]) -> None:
         while not stopping.wait(PAUSE_SECONDS):
             or_exit(step)
         step()

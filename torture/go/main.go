@@ -1,8 +1,9 @@
-// The Go side of a torture run: a load on a cluster, and Porcupine over what all clients recorded.
+// The Go side of a torture run: a load on a cluster, a host of daemons, and Porcupine over what all clients recorded.
 //
 // usage: torture load TICKET RECORD NAME START SEED WORKERS    until SIGTERM
 //
 //	torture check PICTURES FILE...                     the files of one cluster; PICTURES: a directory, or ""
+//	torture host TICKET LEDGER VERSION COMPATIBLE...   the rooms of outputs.py, until SIGTERM
 package main
 
 import (
@@ -26,8 +27,11 @@ func run(arguments []string) error {
 		return load(arguments[1], arguments[2], arguments[3], numbers[0], numbers[1], int(numbers[2]))
 	case len(arguments) >= 3 && arguments[0] == "check":
 		return check(arguments[1], arguments[2:])
+	case len(arguments) >= 4 && arguments[0] == "host":
+		return hostRooms(arguments[1], arguments[2], arguments[3:])
 	}
-	return errors.New("usage: torture load TICKET RECORD NAME START SEED WORKERS | torture check PICTURES FILE...")
+	return errors.New("usage: torture load TICKET RECORD NAME START SEED WORKERS | torture check PICTURES FILE..." +
+		" | torture host TICKET LEDGER VERSION COMPATIBLE...")
 }
 
 func main() {
