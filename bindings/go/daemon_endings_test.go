@@ -23,8 +23,7 @@ func hostUntilSignal(kind, defaults string, closesHost bool) {
 
 // Each is the main function of a host of version 1, which SIGTERM ends.
 var hostEndings = map[string]func(kind string){
-	"late-close":      func(kind string) { hostUntilSignal(kind, "", false) },
-	"late-close-0.3":  func(kind string) { hostUntilSignal(kind, "0.3", false) },
+	"late-close":      func(kind string) { hostUntilSignal(kind, "0.5", false) },
 	"host-close-also": func(kind string) { hostUntilSignal(kind, "0.5", true) },
 	"app": func(kind string) {
 		app := App{Store: testStore}

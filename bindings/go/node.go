@@ -366,17 +366,18 @@ const (
 // Close ends all operations of the node with ErrShutdown, hands leadership on and closes the data; the state machines of
 // its groups are not used any more then. It may be called again. When ctx is done before the node is closed, Close
 // returns and the closing goes on. If ctx is done from the start, as in a deferred Close after a signal, Close still
-// takes up to 25 s to save and move the node's daemons. It then waits up to a second, so that the last messages are sent
-// before the program exits.
+// waits up to a second, so that the last messages are sent before the program exits. With the defaults of 0.5, it
+// first takes up to 25 s to save and move the node's daemons.
 func (n *Node) Close(ctx context.Context) error {
 	patience := ctx
-	if ctx.Err() != nil {
-		n.handOverLate()
+	if ctx.Err() != nil && defaultsOf(n.defaults).hostsAtExit == "close" {
+		n.handOverLate(lateHandOverWait)
 	}
 	if ctx.Err() != nil && defaultsOf(n.defaults).lateClose == "wait" {
 		var cancel context.CancelFunc
 		patience, cancel = context.WithTimeout(context.Background(), lateCloseWait)
 		defer cancel()
+		n.handOverLate(lateCloseWait * 3 / 4)
 	}
 	if n.hasServed.Load() {
 		_ = apiRpcDrain(ctx, n) // the node closes even if this fails
@@ -399,8 +400,8 @@ func (n *Node) Close(ctx context.Context) error {
 }
 
 // handOverLate keeps the next version of the program from replaying the events of this one.
-func (n *Node) handOverLate() {
-	ctx, cancel := context.WithTimeout(context.Background(), lateHandOverWait)
+func (n *Node) handOverLate(wait time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), wait)
 	defer cancel()
 	var stores sync.WaitGroup
 	for _, store := range n.storeHandles() {
