@@ -90,6 +90,7 @@ class ChannelModule final : public Channels {
     return publisher_.open_ledger(cx, std::move(inherited));
   }
   module::Ordered<> publish_stamped(std::shared_ptr<Ledger> ledger, Stamped output) override {
+    if (!ledger) ledger = publisher_.unstored_ledger();
     return publisher_.publish({.channel = std::move(output.channel),
                                .messages = list_of(std::move(output.data)),
                                .ledger = std::move(ledger),
@@ -97,7 +98,7 @@ class ChannelModule final : public Channels {
                               {std::move(output.headers), std::move(output.stamp)}, false);
   }
   rt::Task<Result<>> deliver_stamped(rt::Cx& cx, Stamped output) override {
-    ASPEN_CO_TRY(const auto ledger, co_await publisher_.open_ledger(cx, std::nullopt));
+    const std::shared_ptr<Ledger> ledger = publisher_.unstored_ledger();
     const auto changed = std::make_shared<rt::Notify>();
     ledger->on_change = [changed] { changed->notify_all(); };
     module::Ordered<> queued = publish_stamped(ledger, std::move(output));

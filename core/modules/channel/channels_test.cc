@@ -40,7 +40,8 @@ class ChannelsTest : public node::ClusterTest {
                at, [&](Channels& channels) { return channels.publish(channel, std::move(data)); }, timeout)
         .get();
   }
-  static Result<> flush(TestNode& at) { return start(at, &Channels::flush).get(); }
+  static module::Ordered<> begin_flush(Channels& channels) { return channels.flush_with(false, ""); }
+  static Result<> flush(TestNode& at) { return start(at, begin_flush).get(); }
   static Result<uint64_t> subscribe(TestNode& at, const std::string& pattern,
                                     uint32_t window = kWindowBytes) {
     return at.with<Channels, uint64_t>([&](Channels& channels, rt::Cx& cx) {
@@ -177,7 +178,7 @@ TEST_F(ChannelsTest, ConcurrentPublishesKeepTheirOrderUnderBackpressure) {
     calls.push_back(
         start(node, [data](Channels& channels) { return channels.publish({data.back()}, {data}); }));
   }
-  calls.push_back(start(node, &Channels::flush));
+  calls.push_back(start(node, begin_flush));
   EXPECT_EQ(read(node, id, 200), numbers(200));
   for (auto& call : calls) EXPECT_TRUE(call.get());
 }

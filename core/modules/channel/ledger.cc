@@ -130,7 +130,7 @@ SharedPayload Ledger::claim(const SharedPayload& output, std::string_view group,
 }
 
 void Ledger::note_group(ReliableGroup group) {
-  if (groups_.size() < kDebtGroupsMax) groups_.insert(std::move(group));
+  if (is_stored_ && groups_.size() < kDebtGroupsMax) has_new_group |= groups_.insert(std::move(group)).second;
 }
 
 void Ledger::note_published(uint64_t sequence) {

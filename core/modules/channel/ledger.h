@@ -60,6 +60,9 @@ class Ledger : public std::enable_shared_from_this<Ledger> {
   std::function<void()> on_change;
   // While set, publishing fails with UNAVAILABLE, so that debts() stays complete.
   bool paused = false;
+  // Set, with the same effect, when an output is the first for a reliable queue group. Store debts() and
+  // clear it. Otherwise a crash could leave the next host unaware of that group while its members restart.
+  bool has_new_group = false;
 
   bool is_stored() const { return is_stored_; }
   // The last output that was published through this ledger.

@@ -52,6 +52,8 @@ class LedgerTest : public testing::Test {
                       .extras = std::make_shared<Extras>(Extras{.stamp = Stamp{"d", 1, output}}),
                       .ledger = host.ledger,
                       .may_repeat = may_repeat};
+      if (host.router.try_publish(one, now_).value_or(false)) continue;
+      ASSERT_TRUE(std::exchange(host.ledger->has_new_group, false));
       ASSERT_TRUE(host.router.try_publish(one, now_).value());
     }
   }

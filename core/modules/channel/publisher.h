@@ -21,7 +21,8 @@ class Publisher final : public Intake {
   module::Ordered<> publish(Publication publication, Extras extras, bool no_wait);
   module::Ordered<Report> publish_report(Publication publication, PublishOptions options);
   module::Ordered<> flush(Flush level);
-  rt::Task<Result<std::shared_ptr<Ledger>>> open_ledger(rt::Cx& cx, std::optional<Debts> inherited);
+  rt::Task<Result<std::shared_ptr<Ledger>>> open_ledger(rt::Cx& cx, Debts inherited);
+  std::shared_ptr<Ledger> unstored_ledger() { return std::make_shared<Ledger>(router_, std::nullopt); }
 
   Allowance allowance(const std::string& channel) override;
   void publish_accepted(std::string channel, std::vector<std::shared_ptr<Payload>> messages) override;

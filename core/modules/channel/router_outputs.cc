@@ -35,11 +35,21 @@ Result<bool> Router::try_output(Publication& publication, const Policy& policy, 
   }
   rebalance(now);
   const Audience all = audience(publication.channel, nullptr);
+  for (const auto& [group, members] : all.groups) {
+    for (const Feed* member : members) {
+      if (member->terms.redelivers()) ledger.note_group({member->terms.group, member->pattern});
+    }
+  }
+  for (const auto& [name, until] : all.vacant) {
+    const std::string group(name);
+    for (std::string& pattern : feeds_.vacancies.patterns(group))
+      ledger.note_group({group, std::move(pattern)});
+  }
+  if (ledger.has_new_group) return fail(Code::UNAVAILABLE, "the daemon has yet to store a queue group");
   if (must_wait(all, policy, false, now)) return false;
   const SharedPayload output = number(publication, nullptr).front();
   const MessageKind kind = publication.may_repeat ? MessageKind::repeated : MessageKind::live;
   const auto push = [&](Feed& feed) {
-    if (feed.terms.redelivers()) ledger.note_group({feed.terms.group, feed.pattern});
     const SharedPayload own = ledger.claim(output, feed.terms.redelivers() ? feed.terms.group : "", kind);
     feed.outbox.push(feed, {&own, 1}, effective_overflow(policy, feed.terms, false), now);
     changed_.insert(feed.outbox.node());
@@ -47,10 +57,7 @@ Result<bool> Router::try_output(Publication& publication, const Policy& policy, 
   for (Feed* feed : all.singles) push(*feed);
   for (const auto& [group, members] : all.groups) push(take_turn(members, now));
   for (const auto& vacant : all.vacant) {
-    const std::string group(vacant.first);
-    for (std::string& pattern : feeds_.vacancies.patterns(group))
-      ledger.note_group({group, std::move(pattern)});
-    const SharedPayload own = ledger.claim(output, group, kind);
+    const SharedPayload own = ledger.claim(output, vacant.first, kind);
     feeds_.vacancies.keep({vacant}, {&own, 1});
   }
   ledger.note_published(sequence);

@@ -1,6 +1,7 @@
 #include "core/modules/daemon/deliveries.h"
 
 #include "core/base/crc32c.h"
+#include "core/base/loss.h"
 #include "core/modules/channel/ledger.h"
 #include "core/modules/daemon/instance.h"
 
@@ -121,12 +122,11 @@ rt::Task<Result<>> Deliveries::publish(rt::Cx& cx) {
     }
     if (!refusals.empty()) co_return co_await keep(cx, "", std::move(refusals));
     const Output& output = queues.at("").front();
-    channel::Stamp stamp{name_, from_.life ^ instance_.life_mask(), output.sequence,
-                         sealed.empty() ? output.cause : sealed[i]};
     auto queued = services_.channels.publish_stamped(
-        ledger_, {output.to.name, output.data, std::move(stamp), output.trace, may_repeat(output)});
+        ledger_, stamped(output, sealed.empty() ? output.cause : sealed[i]));
     const Result<> sent = co_await queued(cx);
     collect();
+    if (std::exchange(ledger_->has_new_group, false)) co_return co_await store_progress(cx);
     if (!sent && is_refusal_of_output(sent.error()))
       co_return co_await keep(cx, "", std::vector(1, sent.error()));
     ASPEN_CO_CHECK(sent);
@@ -135,17 +135,51 @@ rt::Task<Result<>> Deliveries::publish(rt::Cx& cx) {
   co_return Result<>();
 }
 
-bool Deliveries::may_repeat(const Output& output) {
+channel::Stamped Deliveries::stamped(const Output& output, Bytes cause) {
   if (doubtful_ != 0 && !ledger_->was_published(output.sequence) && cause_of(output).position > doubtful_)
     doubtful_ = 0;
-  return doubtful_ != 0;
+  channel::Stamp stamp{name_, from_.life ^ instance_.life_mask(), output.sequence, std::move(cause)};
+  return {output.to.name, output.data, std::move(stamp), output.trace, doubtful_ != 0};
+}
+
+// They also stay stored, and are marked as repeats if the daemon is resumed.
+void Deliveries::publish_after_exit() {
+  collect();
+  const Outputs::Queues& queues = core_.outputs.queues();
+  if (queues.empty()) return;
+  const size_t bytes = core_.outputs.bytes();
+  const bool goes_on = ledger_ && queues.contains("") && !signer_.awaits_tenure() &&
+                       services_.buffered.total() + bytes <= kHostBufferBytes / 2;
+  if (queues.size() > (goes_on ? 1 : 0))
+    report_loss("{} has exited with undelivered outputs; resume it to deliver them", label(name_));
+  if (!goes_on) return;
+  services_.buffered.add(instance_.share(), bytes);
+  services_.tasks.spawn(
+      "daemon outputs",
+      [this, bytes, rest = queues.at(""),
+       self = instance_.shared_from_this()](rt::Cx& cx) -> rt::Task<Result<>> {
+        const std::vector<Bytes> sealed = signer_.seal(rest, rest.size());
+        size_t done = 0;
+        for (const Output& output : rest) {
+          if (instance_.is_revoked() || !instance_.authorize_output(output.to)) break;
+          channel::Stamped message = stamped(output, sealed.empty() ? output.cause : sealed[done]);
+          auto queued = is_done("", output.sequence)
+                            ? module::ready<void>({})
+                            : services_.channels.publish_stamped(nullptr, std::move(message));
+          if (!co_await queued(cx)) break;
+          ++done;
+        }
+        if (done < rest.size())
+          report_loss("{} has exited with undelivered outputs; resume it to deliver them", label(name_));
+        services_.buffered.remove(instance_.share(), bytes);
+        co_return Result<>();
+      });
 }
 
 rt::Task<Result<>> Deliveries::keep(rt::Cx& cx, std::string queue, std::vector<Error> refusals) {
   if (refusals.empty()) co_return Result<>();
   // The Tally covers all earlier outputs, except those that the Progress names.
-  if (queue.empty() && core_.outputs.has_unsettled())
-    ASPEN_CO_CHECK(co_await storage_.update(cx, owner_, [this](Record& record) { write_to(record); }));
+  if (queue.empty() && core_.outputs.has_unsettled()) ASPEN_CO_CHECK(co_await store_progress(cx));
   const std::vector<Bytes> sealed = signer_.seal(core_.outputs.queues().at(queue), refusals.size());
   std::vector<Quarantined> rows;
   for (size_t bytes = 0; const Output& output : core_.outputs.queues().at(queue)) {

@@ -29,6 +29,8 @@ class Deliveries : InstancePart {
   // Stops publishing, so that later writes hand the outputs over. resume() is for a migration that fails.
   rt::Task<Result<>> hand_over(rt::Cx& cx);
   void resume();
+  // The daemon exits, so no host may follow. This one then publishes the rest after close().
+  void note_exit() { exits_ = true; }
   // The instance has ended.
   void close();
   // Sends a quarantined output again.
@@ -44,7 +46,8 @@ class Deliveries : InstancePart {
   rt::Task<Result<>> deliver(rt::Cx& cx, std::string queue);
   rt::Task<Result<>> send(rt::Cx& cx, std::string queue);
   rt::Task<Result<>> publish(rt::Cx& cx);
-  bool may_repeat(const Output& output);
+  channel::Stamped stamped(const Output& output, Bytes cause);
+  void publish_after_exit();
   // Moves the queue's first outputs to the quarantine, up to one for each refusal.
   rt::Task<Result<>> keep(rt::Cx& cx, std::string queue, std::vector<Error> refusals);
   rt::Task<Result<>> load_kept(rt::Cx& cx);
@@ -54,6 +57,7 @@ class Deliveries : InstancePart {
   void collect();
   void count_delivered();
   Progress progress();
+  rt::Task<Result<>> store_progress(rt::Cx& cx);
   void note_progress();
   rt::Task<Result<>> record_progress(rt::Cx& cx);
 
@@ -65,6 +69,7 @@ class Deliveries : InstancePart {
   std::set<std::string> delivering_;
   std::optional<std::vector<Tally::Settled>> kept_;  // by earlier hosts
   bool recording_ = false;
+  bool exits_ = false;
   rt::Deferred on_ledger_{[this] { note_progress(); }};
 };
 

@@ -53,8 +53,13 @@ void Deliveries::write_to(Record& record) {
   if (stage_ == Stage::closed) return;
   const Progress current = progress();
   record.delivered = core_.outputs.delivered();
-  if (current.debts.published != 0 || !current.debts.owed.empty() || stage_ > Stage::open)
+  const channel::Debts& debts = current.debts;
+  if (debts.published != 0 || !debts.owed.empty() || !debts.groups.empty() || stage_ > Stage::open)
     record.progress = codec::encode(current);
+}
+
+rt::Task<Result<>> Deliveries::store_progress(rt::Cx& cx) {
+  return storage_.update(cx, owner_, [this](Record& record) { write_to(record); });
 }
 
 void Deliveries::note_progress() {
@@ -108,7 +113,7 @@ void Deliveries::resume() {
   if (stage_ != Stage::handing_over) return;
   stage_ = Stage::resuming;
   launch("daemon delivered", [this](rt::Cx& cx) -> rt::Task<Result<>> {
-    ASPEN_CO_CHECK(co_await storage_.update(cx, owner_, [this](Record& record) { write_to(record); }));
+    ASPEN_CO_CHECK(co_await store_progress(cx));
     stage_ = Stage::open;
     ledger_->paused = false;
     changed_.notify_all();
@@ -119,6 +124,7 @@ void Deliveries::resume() {
 
 // Without a hand-over there may be no next host, so the queues go on with what they have.
 void Deliveries::close() {
+  if (exits_) publish_after_exit();
   if (!ledger_) return;
   ledger_->on_change = nullptr;
   if (stage_ == Stage::handing_over) ledger_->recall();

@@ -140,6 +140,7 @@ rt::Task<Result<>> Instance::exit(rt::Cx& cx, Verdict verdict) {
   if (const std::optional<Summary> last = summary())
     std::ignore = co_await storage_.put_summary(cx, owner_, *last);
   co_return co_await release(cx, [&](Record& record) {
+    deliveries_.note_exit();
     record.exit_position = verdict.position;
     mark_exited(record, verdict.reason.empty() ? ExitKind::normal : ExitKind::error, verdict.reason);
   });

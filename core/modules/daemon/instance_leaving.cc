@@ -54,6 +54,7 @@ rt::Task<Result<>> Instance::prepare_shutdown(rt::Cx& cx, bool moves) {
   if (!is_saved() && !ASPEN_MUTANT("daemon-closes-unsaved") && !co_await save(cx))
     ASPEN_CO_CHECK(co_await store_outcomes(cx));
   ASPEN_CO_CHECK(co_await deliveries_.flush(cx, kCloseFlushTime));
+  if (!moves) deliveries_.note_exit();
   if (moves) ASPEN_CO_CHECK(co_await deliveries_.hand_over(cx));
   ASPEN_CO_CHECK(co_await update(cx, [&](Record& record) {
     record.notes.paused = is_saved();

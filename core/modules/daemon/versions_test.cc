@@ -106,6 +106,26 @@ TEST_F(Deploys, AClosingHostSavesAllBeforeItMovesAny) {
   EXPECT_EQ(b_.program->events, 0U);
 }
 
+TEST_F(Deploys, TheLastOutputsOfADaemonThatExitsReachASlowSubscriber) {
+  using channel::Channels;
+  const auto subscribe = [](Channels& channels, rt::Cx& cx) {
+    return channels.subscribe_with(cx, "won",
+                                   {.delivery = channel::DeliveryClass::reliable, .queue_messages = 1});
+  };
+  const uint64_t id = b_.with<Channels, uint64_t>(subscribe, DaemonNode::kPatience).value();
+  for (const char* data : {"1", "2", "3"}) a_.effects.push_back({EffectKind::publish, "won", data});
+  a_.effects.push_back({EffectKind::exit});
+  deploy(a_, 1);
+  ASSERT_EQ(a_.spawn(), "ok");
+  EXPECT_EQ(member_.call("do"), "1");
+  EXPECT_EQ(member_.info().phase, "exited");
+  const auto next = [id](Channels& channels, rt::Cx& cx) { return channels.next(cx, id, 1); };
+  for (const char* data : {"1", "2", "3"})
+    EXPECT_EQ(
+        (b_.with<Channels, std::vector<channel::Message>>(next, DaemonNode::kPatience)).value().at(0).data,
+        data);
+}
+
 TEST_F(Deploys, ARebalanceKeepsPinsAndVersionsAndThenMovesNothing) {
   deploy(member_, 1);
   for (size_t i = 0; i < 12; ++i) {
