@@ -156,6 +156,7 @@ def long_tests(tree: Path, seed: int) -> Iterator[Part]:
         yield Part(f"repeats/{step}", f"scripts/test --full {step}")
     yield Part("released", f"{PYTEST} -m long cross_lang_tests/released/test_generated.py")
     yield Part("released/libraries", f"{PYTEST} -m long cross_lang_tests/released/test_libraries.py")
+    yield Part("released/daemons", f"{PYTEST} -m long cross_lang_tests/released/test_mixed_daemons.py")
     yield Part("conflicts", f"{PYTEST} -m long cross_lang_tests/released/test_conflicts.py")
     for name, command in long_ctests(tree).items():
         if LARGE.get(name) != "" and not name.endswith("_in_store"):
