@@ -39,6 +39,7 @@ std::string OutputLedger::behind(const Counts& last) const {
   for (const Account& account : accounts_) {
     for (const auto& [daemon, number] : last) {
       const auto got = account.got.find(daemon);
+      if (daemon == exited && (got == account.got.end() || !is_reliable(account))) continue;
       if (is_audited(account) &&
           (got == account.got.end() || !got->second.contains(number - (number % account.stride))))
         return fmt::format("{} lacks output {} of {}", account.name, number, daemon);
@@ -51,11 +52,13 @@ void OutputLedger::check(const Counts& last) {
   for (const Account& account : accounts_) {
     if (!is_audited(account)) continue;
     uint64_t lost = 0;
-    uint64_t before_first = 0;
+    uint64_t unaudited = 0;
     std::string examples;
     for (const auto& [daemon, got] : account.got) {
-      before_first += (got.begin()->first / account.stride) - 1;
-      for (uint64_t number = got.begin()->first; number <= last.at(daemon); number += account.stride) {
+      unaudited += (got.begin()->first / account.stride) - 1;
+      const uint64_t end = daemon == exited ? got.rbegin()->first : last.at(daemon);
+      unaudited += last.at(daemon) - end;
+      for (uint64_t number = got.begin()->first; number <= end; number += account.stride) {
         if (!got.contains(number) && ++lost <= 8) examples += fmt::format(" {}:{}", daemon, number);
       }
     }
@@ -65,7 +68,7 @@ void OutputLedger::check(const Counts& last) {
     // Two hosts can count one loss only if the first has dropped it, or sent it as a datagram.
     const bool is_exact = account.options.delivery == channel::DeliveryClass::ordered &&
                           account.options.queue_bytes == 0 && account.stride == 1;
-    if (lost > account.missed || (is_exact && account.missed > lost + before_first))
+    if (lost > account.missed || (is_exact && account.missed > lost + unaudited))
       world_.violate("every gap is counted", what);
   }
 }

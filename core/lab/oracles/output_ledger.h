@@ -37,6 +37,8 @@ class OutputLedger {
   void check(const Counts& last);
 
   bool allows_repeats = true;
+  // No later output of this daemon counts a loss, or reaches a new subscriber.
+  std::string exited;
 
  private:
   World& world_;

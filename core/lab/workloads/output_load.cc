@@ -9,6 +9,7 @@ namespace {
 constexpr const char* kRoomKind = "room";
 constexpr std::array kRooms{"r0", "r1", "r2"};
 constexpr uint32_t kRoomVersions = OutputLoad::kHosts;
+constexpr uint64_t kLastBid = 40;  // then the last room exits
 constexpr const char* kBadBid = "bad";
 constexpr DurationNs kOutputAuditTime = 300 * kSecond;
 
@@ -107,6 +108,8 @@ rt::Task<Result<>> OutputLoad::host(rt::Cx& cx, Visit at, Program& program) {
           daemons.emit(registration, work.id, daemon::EffectKind::publish,
                        fmt::format("room/{}/{}", work.name, count % 2), *answer, 0, 0);
         }
+        if (work.kind == daemon::WorkKind::process && work.name == kRooms[2] && count == kLastBid)
+          daemons.emit(registration, work.id, daemon::EffectKind::exit, "", "", 0, 0);
         daemons.answer(registration, work.id, *answer);
       }
     }
@@ -205,6 +208,7 @@ void OutputLoad::disturb_subscriber(Random& random) {
 }
 
 rt::Task<Result<uint64_t>> OutputLoad::bid(rt::Cx& cx, Visit at, std::string room) {
+  if (at.dead()) co_return fail(Code::SHUTDOWN, "the bidder has died");
   const size_t id = bids_.size();
   bids_.emplace_back();
   auto call = at.engine->modules().get<daemon::Daemons>().call(room, std::to_string(id));
@@ -250,7 +254,7 @@ rt::Task<Result<>> OutputLoad::check_isolation(rt::Cx& cx, Visit at) {
   }
   const auto take = [&](rt::Cx& task) { return channels.next(task, reading, 1); };
   for (int i = 0; i < 3; ++i) {
-    if (!co_await rt::timeout(cx, 5 * kSecond, take))
+    if (!co_await rt::timeout(cx, 5 * kSecond, take) && !at.dead())
       world_.violate("a subscriber holds up no other daemon", fmt::format("{} of 3 outputs arrived", i));
   }
   co_return Result<>();
@@ -264,6 +268,11 @@ rt::Task<Result<>> OutputLoad::audit(rt::Cx& cx, Visit at) {
     for (const std::string& room : spawned_) {
       for (int i = 0; i < 2; ++i) {
         const Result<uint64_t> count = co_await bid(cx, at, room);
+        if (!count && count.error().message.contains("has exited (normal)")) {
+          ledger_.exited = room;
+          last[room] = kLastBid;
+          break;
+        }
         if (!count && count.error().code != Code::SESSION_EXPIRED) co_return std::unexpected(count.error());
         last[room] = count.value_or(UINT64_MAX);
       }

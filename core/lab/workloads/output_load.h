@@ -1,6 +1,6 @@
 // Rooms publish numbered outputs to gateways and workers with each kind of delivery, which pause, stall,
-// restart and die. The rooms migrate, crash on bad events and are rebalanced. Their hosts close or die, and
-// come back with other versions. In an `orderly` run no host dies, and versions only rise.
+// restart and die. The rooms migrate, crash on bad events and are rebalanced, and one exits. Their hosts
+// close or die, and come back with other versions. In an `orderly` run no host dies, and versions only rise.
 //
 // Oracles: those of OutputLedger, and
 //   "code reads what it understands"  no version restores a newer snapshot or replays another's acknowledged

@@ -39,7 +39,8 @@ class Channels : public module::Module {
   module::Ordered<> publish(std::string channel, std::vector<Bytes> messages) {
     return publish_with(std::move(channel), std::move(messages), {});
   }
-  // See ledger.h. Publish a ledger's outputs in order, and one at a time.
+  // See ledger.h. Publish a ledger's outputs in order, and one at a time. `ledger` is null for a daemon that
+  // was stopped.
   virtual rt::Task<Result<std::shared_ptr<Ledger>>> open_ledger(rt::Cx& cx, Debts inherited) = 0;
   virtual module::Ordered<> publish_stamped(std::shared_ptr<Ledger> ledger, Stamped output) = 0;
   // Publishes one that has no ledger, and waits while it is in transit to a live node.

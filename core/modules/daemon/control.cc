@@ -37,7 +37,7 @@ Info describe(const std::string& name, const Stored& stored) {
   }
   return {.name = name,
           .kind = record.kind,
-          .host = stored.owner ? std::optional(record.host) : std::nullopt,
+          .host = stored.owner && is_alive(stored) ? std::optional(record.host) : std::nullopt,
           .epoch = record.epoch,
           .phase = phase_of(stored),
           .subscriptions = std::move(subscriptions),

@@ -12,6 +12,7 @@ rt::Task<Result<>> list_problems(rt::Cx& cx, Daemons& daemons, DurationNs time, 
       after = page.back().name;
       for (Info& info : page) {
         if (info.revoked) info.phase = "revoked";
+        if (info.needs_courier) info.phase = "recovering";
         if (info.quarantines) info.phase = "quarantining";
         into.add(std::move(info.name), info.phase, std::move(info.problem));
       }

@@ -335,6 +335,14 @@ class DaemonModule final : public Daemons, public module::Inspected {
                    co_await services_.placer->version_conflict(cx, name, stored.record));
       if (!conflict.empty()) info.problem = fmt::format("{} waits: {}", label(name), conflict);
     }
+    if (!stored.owner && info.problem.empty()) {
+      ASPEN_CO_TRY(const auto outbox, co_await services_.storage(name).find_outbox(cx, stored.record));
+      if (outbox) ASPEN_CO_CHECK(co_await services_.mesh.enter(cx));
+      info.needs_courier = outbox && services_.placer->providers(stored.record).empty();
+      if (info.needs_courier)
+        info.problem =
+            fmt::format("{} has exited, and its last outputs wait for a host of its kind", label(name));
+    }
     for (const auto& [pattern, authority] : stored.authorities) {
       if (!info.problem.empty() || !authority.is_revoked(services_.authors)) continue;
       info.revoked = true;

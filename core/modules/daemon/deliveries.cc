@@ -1,7 +1,6 @@
 #include "core/modules/daemon/deliveries.h"
 
 #include "core/base/crc32c.h"
-#include "core/base/loss.h"
 #include "core/modules/channel/ledger.h"
 #include "core/modules/daemon/instance.h"
 
@@ -136,44 +135,9 @@ rt::Task<Result<>> Deliveries::publish(rt::Cx& cx) {
 }
 
 channel::Stamped Deliveries::stamped(const Output& output, Bytes cause) {
-  if (doubtful_ != 0 && !ledger_->was_published(output.sequence) && cause_of(output).position > doubtful_)
-    doubtful_ = 0;
+  if (doubtful_ != 0 && cause_of(output).position > doubtful_) doubtful_ = 0;
   channel::Stamp stamp{name_, from_.life ^ instance_.life_mask(), output.sequence, std::move(cause)};
   return {output.to.name, output.data, std::move(stamp), output.trace, doubtful_ != 0};
-}
-
-// They also stay stored, and are marked as repeats if the daemon is resumed.
-void Deliveries::publish_after_exit() {
-  collect();
-  const Outputs::Queues& queues = core_.outputs.queues();
-  if (queues.empty()) return;
-  const size_t bytes = core_.outputs.bytes();
-  const bool goes_on = ledger_ && queues.contains("") && !signer_.awaits_tenure() &&
-                       services_.buffered.total() + bytes <= kHostBufferBytes / 2;
-  if (queues.size() > (goes_on ? 1 : 0))
-    report_loss("{} has exited with undelivered outputs; resume it to deliver them", label(name_));
-  if (!goes_on) return;
-  services_.buffered.add(instance_.share(), bytes);
-  services_.tasks.spawn(
-      "daemon outputs",
-      [this, bytes, rest = queues.at(""),
-       self = instance_.shared_from_this()](rt::Cx& cx) -> rt::Task<Result<>> {
-        const std::vector<Bytes> sealed = signer_.seal(rest, rest.size());
-        size_t done = 0;
-        for (const Output& output : rest) {
-          if (instance_.is_revoked() || !instance_.authorize_output(output.to)) break;
-          channel::Stamped message = stamped(output, sealed.empty() ? output.cause : sealed[done]);
-          auto queued = is_done("", output.sequence)
-                            ? module::ready<void>({})
-                            : services_.channels.publish_stamped(nullptr, std::move(message));
-          if (!co_await queued(cx)) break;
-          ++done;
-        }
-        if (done < rest.size())
-          report_loss("{} has exited with undelivered outputs; resume it to deliver them", label(name_));
-        services_.buffered.remove(instance_.share(), bytes);
-        co_return Result<>();
-      });
 }
 
 rt::Task<Result<>> Deliveries::keep(rt::Cx& cx, std::string queue, std::vector<Error> refusals) {
@@ -220,7 +184,8 @@ rt::Task<Result<>> Deliveries::load_kept(rt::Cx& cx) {
 }
 
 bool Deliveries::is_done(const std::string& queue, uint64_t sequence) {
-  if (queue.empty() && ledger_->was_published(sequence)) return ledger_->debts_of(sequence).empty();
+  if (queue.empty() && ledger_ && ledger_->was_published(sequence))
+    return ledger_->debts_of(sequence).empty();
   return kept_ && std::ranges::any_of(*kept_, [&](const Tally::Settled& one) {
            return one.queue == queue && sequence <= one.sequence;
          });

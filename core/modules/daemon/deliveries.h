@@ -22,15 +22,21 @@ class Deliveries : InstancePart {
 
   // Delivers what has become deliverable. Requires: the instance owns the daemon.
   void start();
-  // Waits, for at most `time`, until no output is waiting to be sent or is on its way to a live node.
+  // Waits, for at most `time`, until no output is waiting to be sent or is on its way to a live node. A host
+  // that drains or closes waits only briefly.
   rt::Task<Result<>> flush(rt::Cx& cx, DurationNs time);
   // Puts the progress into a write of the record.
   void write_to(Record& record);
+  rt::Task<Result<>> store_progress(rt::Cx& cx);
   // Stops publishing, so that later writes hand the outputs over. resume() is for a migration that fails.
   rt::Task<Result<>> hand_over(rt::Cx& cx);
   void resume();
-  // The daemon exits, so no host may follow. This one then publishes the rest after close().
-  void note_exit() { exits_ = true; }
+  // Instead of hand_over(), before an exit: also stores the remaining outputs for a courier.
+  rt::Task<Result<>> store_outbox(rt::Cx& cx);
+  bool exits() const { return exits_; }
+  // For that courier. The second returns when all have arrived.
+  rt::Task<Result<>> load_outbox(rt::Cx& cx);
+  rt::Task<Result<>> empty_outbox(rt::Cx& cx);
   // The instance has ended.
   void close();
   // Sends a quarantined output again.
@@ -47,7 +53,6 @@ class Deliveries : InstancePart {
   rt::Task<Result<>> send(rt::Cx& cx, std::string queue);
   rt::Task<Result<>> publish(rt::Cx& cx);
   channel::Stamped stamped(const Output& output, Bytes cause);
-  void publish_after_exit();
   // Moves the queue's first outputs to the quarantine, up to one for each refusal.
   rt::Task<Result<>> keep(rt::Cx& cx, std::string queue, std::vector<Error> refusals);
   rt::Task<Result<>> load_kept(rt::Cx& cx);
@@ -57,9 +62,10 @@ class Deliveries : InstancePart {
   void collect();
   void count_delivered();
   Progress progress();
-  rt::Task<Result<>> store_progress(rt::Cx& cx);
   void note_progress();
   rt::Task<Result<>> record_progress(rt::Cx& cx);
+  rt::Task<Result<>> await_successor(rt::Cx& cx);
+  rt::Task<Result<>> deliver_left(rt::Cx& cx, std::list<Output> outputs);
 
   Quarantine& quarantine_;
   Signer& signer_;
@@ -70,6 +76,7 @@ class Deliveries : InstancePart {
   std::optional<std::vector<Tally::Settled>> kept_;  // by earlier hosts
   bool recording_ = false;
   bool exits_ = false;
+  std::optional<StoredOutbox> outbox_;
   rt::Deferred on_ledger_{[this] { note_progress(); }};
 };
 

@@ -1,6 +1,7 @@
 // How Deliveries stores its progress, and takes over that of the last host.
 #include "core/modules/channel/ledger.h"
 #include "core/modules/daemon/deliveries.h"
+#include "core/modules/daemon/placement/drainer.h"
 
 namespace aspen::daemon {
 
@@ -46,7 +47,7 @@ Progress Deliveries::progress() {
   if (!ledger_) return {};
   ledger_->write_off_silent(now());
   collect();
-  return {owner_.epoch, stage_ == Stage::handing_over, doubtful_, ledger_->debts()};
+  return {owner_.epoch, stage_ == Stage::handing_over, doubtful_, outbox_, ledger_->debts()};
 }
 
 void Deliveries::write_to(Record& record) {
@@ -95,8 +96,10 @@ rt::Task<Result<>> Deliveries::flush(rt::Cx& cx, DurationNs time) {
   const auto is_busy = [&] {
     return !core_.outputs.queues().empty() || (ledger_ && ledger_->in_transit(cx.now()));
   };
-  for (const TimeNs end = cx.after(time); cx.now() < end && is_busy();)
+  for (TimeNs end = cx.after(time); cx.now() < end && is_busy();) {
+    if (services_.drainer->must_leave(instance_)) end = std::min(end, cx.after(kCloseFlushTime));
     ASPEN_CO_CHECK(co_await wait_until(cx, changed_, std::min(end, cx.after(kRetryDelayMax))));
+  }
   co_return Result<>();
 }
 
@@ -120,16 +123,6 @@ void Deliveries::resume() {
     start();
     co_return Result<>();
   });
-}
-
-// Without a hand-over there may be no next host, so the queues go on with what they have.
-void Deliveries::close() {
-  if (exits_) publish_after_exit();
-  if (!ledger_) return;
-  ledger_->on_change = nullptr;
-  if (stage_ == Stage::handing_over) ledger_->recall();
-  ledger_->paused = true;
-  stage_ = Stage::closed;
 }
 
 }  // namespace aspen::daemon

@@ -67,6 +67,7 @@ void Host::remove_kind(uint64_t registration) {
   for (const auto& [name, instance] : std::map(instances_)) {
     if (instance->kind() == removed->kind()) instance->end(why);
   }
+  std::erase_if(crashed_, [&](const auto& one) { return one.second == removed->kind(); });
 }
 
 bool Host::begin_retiring(uint64_t registration) {
@@ -78,10 +79,6 @@ bool Host::begin_retiring(uint64_t registration) {
 
 bool Host::guards_versions() const {
   return std::string_view(services_.node.defaults.value(defaults::kOtherVersions)) == "refuse";
-}
-
-bool Host::has_crashed(const std::string& kind) const {
-  return std::ranges::any_of(crashed_, [&](const auto& one) { return one.second == kind; });
 }
 
 void Host::withdraw(const std::string& kind) {
@@ -195,7 +192,7 @@ Result<std::shared_ptr<Instance>> Host::start(Instance::Start how, const std::st
   if (how != Instance::Start::restart) from.record.reads = {snapshot_version(from.record)};
   const Result<> understood =
       check_understands(from.record.reads, work->version(), work->options().compatible);
-  if (!understood && guards_versions())
+  if (!understood && guards_versions() && how != Instance::Start::courier)
     return fail(understood.error().code, "node {} {}", services_.id().short_string(),
                 understood.error().message);
   // In a stored authority, only the last principal is certain.
@@ -210,6 +207,7 @@ Result<std::shared_ptr<Instance>> Host::start(Instance::Start how, const std::st
   auto instance = std::make_shared<Instance>(services_, leases_[crc32c(name) % leases_.size()],
                                              std::move(work), ++last_instance_, name, std::move(from), share);
   instances_[name] = instance;
+  crashed_.erase(name);
   instance->start(how, [this](const Instance& one, const Error& why) { ended(one, why); });
   if (how == Instance::Start::standby) schedule(name, kRecheckPeriod);
   return instance;
@@ -219,7 +217,7 @@ void Host::ended(const Instance& instance, const Error& why) {
   const std::string name = instance.name();
   const bool owned = instance.stage() >= Instance::Stage::acquired;
   if (instance.stage() == Instance::Stage::running) failures_.erase(name);
-  if ((owned || instance.following()) && why.code != kFenced) {
+  if ((owned || instance.following() || instance.is_courier()) && why.code != kFenced) {
     log(LogLevel::warn, "{} cannot run on this node: {:?}", label(name), why.message);
     Failure& failure = failures_[name];
     failure.error = why.code == kDiverged ? Error(code::REMOTE_ERROR, Applied::NO, why.message) : why;
@@ -229,7 +227,8 @@ void Host::ended(const Instance& instance, const Error& why) {
     failure.delay = failure.backoff.next();
     failure.retry_at = final ? kNever : services_.node.executor.now() + failure.delay;
   }
-  if (instance.leaving() && why.code == kFenced) crashed_[name] = instance.kind();
+  // Its supervisor may have ended it for a sibling's crash.
+  if (owned && why.code == kFenced && !instance.moves_on()) crashed_[name] = instance.kind();
   if (instance.failed_to_start()) avoid(instance.kind());
   schedule(name, owned ? 0 : kRetryDelayMax);
   shares_.remove(instance.share());
@@ -288,7 +287,9 @@ void Host::on_suspected(const NodeId& node) {
 // What was observed may be stale, so it only decides whether to read the current rows.
 void Host::observe(const std::string& name, const std::optional<Owner>& owner) {
   const std::shared_ptr<Instance> instance = find(name);
-  if (!owner || (instance ? instance->owner() != *owner : owner->host == services_.id())) schedule(name);
+  if (!owner || crashed_.contains(name) ||
+      (instance ? instance->owner() != *owner : owner->host == services_.id()))
+    schedule(name);
 }
 
 void Host::schedule(const std::string& name, DurationNs delay) {
@@ -310,9 +311,7 @@ rt::Task<Result<>> Host::run_scheduled(rt::Cx& cx) {
     const std::string name = scheduled_by_time_.extract(scheduled_by_time_.begin()).value().second;
     scheduled_.erase(name);
     const auto entry = reconciling_.insert(name);
-    const bool had_crashed = crashed_.contains(name);
     const Result<> done = co_await reconcile(cx, name);
-    if (had_crashed && done) crashed_.erase(name);
     reconciling_.erase(entry);
     if (!done) schedule(name, done.error().retryable() ? kRetryDelayMax : kRestartDelayMin);
   }
@@ -323,12 +322,19 @@ rt::Task<Result<>> Host::reconcile(rt::Cx& cx, std::string name) {
   const Instance::Stage stage = instance ? instance->stage() : Instance::Stage::preparing;
   Storage storage = services_.storage(name);
   ASPEN_CO_TRY(Stored stored, co_await storage.read(cx));
+  const Record& record = stored.record;
+  const bool is_due = record.phase == Phase::exited ? !has_ended(record) && guards_versions()
+                                                    : queue_of(record.kind) || retiring(record.kind);
+  if (!instance && (!stored.exists() || record.host != services_.id() || stored.owner || !is_due))
+    crashed_.erase(name);
   if (find(name) != instance) {
     schedule(name);
   } else if (instance && instance->following()) {
     co_return co_await verify_follower(cx, instance, std::move(stored));
   } else if (instance) {
     verify(*instance, stage, stored);
+  } else if (has_ended(record)) {
+    co_return co_await adopt_outbox(cx, std::move(name), std::move(stored));
   } else if (stored.exists()) {
     co_return co_await adopt(cx, std::move(name), std::move(stored));
   } else {
@@ -373,6 +379,25 @@ rt::Task<Result<>> Host::verify_follower(rt::Cx& cx, std::shared_ptr<Instance> f
   co_return Result<>();
 }
 
+// Any host of the kind can be its courier, also under a freeze. The store decides between them.
+rt::Task<Result<>> Host::adopt_outbox(rt::Cx& cx, std::string name, Stored stored) {
+  Storage storage = services_.storage(name);
+  const Peers self{services_.mesh.peer(services_.id())};
+  if (stored.owner && stored.owner->session == services_.node.identity.session)
+    co_return co_await storage.release(cx, std::move(stored));
+  if (stored.owner || !queue_of(stored.record.kind) || !eligible(self, name, stored.record, {}))
+    co_return Result<>();
+  ASPEN_CO_TRY(const std::optional<StoredOutbox> outbox, co_await storage.find_outbox(cx, stored.record));
+  if (!outbox || find(name)) co_return Result<>();
+  if (services_.placer->rules().state(services_.id()) == NodeState::draining ||
+      (failures_.contains(name) && failures_.at(name).retry_at > cx.now())) {
+    schedule(name, kRestartDelayMin);
+  } else {
+    ASPEN_CO_CHECK(start(Instance::Start::courier, name, std::move(stored)));
+  }
+  co_return Result<>();
+}
+
 // For a daemon that has no instance here.
 rt::Task<Result<>> Host::adopt(rt::Cx& cx, std::string name, Stored stored) {
   Record& record = stored.record;
@@ -399,7 +424,6 @@ rt::Task<Result<>> Host::adopt(rt::Cx& cx, std::string name, Stored stored) {
     if (record.phase == Phase::running) failures_.erase(name);
     co_return Result<>();
   }
-  // A closing host may be the last one that can replay the log. So it restarts and saves what crashed here.
   const bool rescues =
       !owner && retiring(record.kind) && crashed_.contains(name) && record.host == services_.id();
   if (!queue_of(record.kind) && !rescues) co_return Result<>();

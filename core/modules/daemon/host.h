@@ -21,8 +21,9 @@ class Host {
   // Takes no further daemons of the kind. False if the registration is removed or retiring already.
   bool begin_retiring(uint64_t registration);
   bool retiring(const std::string& kind) const { return retiring_.contains(kind); }
-  // Whether a daemon of the kind has crashed here, and this host has yet to look at its restart.
-  bool has_crashed(const std::string& kind) const;
+  // The kinds, by name, of the daemons that have crashed here and are about to restart. A closing host may be
+  // the last one that can replay their logs, so it restarts and saves them.
+  const std::map<std::string, std::string>& crashed() const { return crashed_; }
   // Has placement prefer other hosts of the kind for a while.
   void avoid(const std::string& kind);
   std::vector<uint64_t> registrations() const;
@@ -80,6 +81,7 @@ class Host {
   void verify(Instance& instance, Instance::Stage before, const Stored& stored);
   rt::Task<Result<>> verify_follower(rt::Cx& cx, std::shared_ptr<Instance> follower, Stored stored);
   rt::Task<Result<>> adopt(rt::Cx& cx, std::string name, Stored stored);
+  rt::Task<Result<>> adopt_outbox(rt::Cx& cx, std::string name, Stored stored);
   bool is_standby(const Stored& stored) const;
 
   Services& services_;
@@ -90,8 +92,8 @@ class Host {
   std::map<std::string, std::shared_ptr<Instance>> instances_;
   ShareCounts shares_;  // of the instances
   std::multiset<std::string> reconciling_;
-  std::map<std::string, Failure> failures_;     // of daemons that wait for a restart
-  std::map<std::string, std::string> crashed_;  // the kinds of those daemons
+  std::map<std::string, Failure> failures_;  // of daemons that wait for a restart
+  std::map<std::string, std::string> crashed_;
   uint64_t last_registration_ = 0;
   uint64_t last_instance_ = 0;
   TimeNs scan_until_ = 0;        // 0: not scanning

@@ -36,7 +36,7 @@ void Instance::start(Start how, Ended ended) {
     report();
   };
   if (how == Start::standby) migration_ = from_.record.migration;
-  launch("daemon", [this](rt::Cx& cx) { return run(cx); });
+  launch("daemon", [this](rt::Cx& cx) { return is_courier() ? run_courier(cx) : run(cx); });
 }
 
 void Instance::end(const Error& why) {
@@ -125,7 +125,7 @@ rt::Task<Result<>> Instance::run(rt::Cx& cx) {
 }
 
 rt::Task<Result<>> Instance::acquire(rt::Cx& cx, Stored from, Phase phase) {
-  if (queue_->options().is_signed) ASPEN_CO_CHECK(mark_signed(name_, from.record, cx.env()));
+  if (queue_->options().is_signed && !is_courier()) ASPEN_CO_CHECK(mark_signed(name_, from.record, cx.env()));
   stage_ = Stage::acquiring;
   ASPEN_INSTANCE_EVENT("decide {} {}", from.revision, how_ == Start::standby ? migration_ : 0);
   ASPEN_CO_TRY(lease_id_, co_await lease_.get(cx));
@@ -139,11 +139,11 @@ rt::Task<Result<>> Instance::acquire(rt::Cx& cx, Stored from, Phase phase) {
   const Notes before = from.record.notes;
   Notes& next = from.record.notes;
   next.epoch = owner_.epoch;
-  next.paused &= how_ == Start::restart;  // until it processes the log
+  next.paused &= how_ == Start::restart || is_courier();  // until it processes the log
   next.copy = {};
   next.waits_for.clear();
   if (next.trouble != Trouble::diverged) next.trouble = Trouble::none;
-  if (phase != Phase::recovering) {
+  if (phase < Phase::recovering) {
     next.version = version();
     if (Divergence foreign = note_foreign_reads(); foreign.position != 0) next.tolerated = std::move(foreign);
   }

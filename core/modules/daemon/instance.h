@@ -1,13 +1,14 @@
 // One daemon on one host for one epoch: carries out what its Processor decides, with the store, the
 // mesh and the program's object.
 //
-// An instance starts in one of four ways, and then serves until it ends. It is never reused, so a daemon
+// An instance starts in one of five ways, and then serves until it ends. It is never reused, so a daemon
 // that returns to a host cannot see stale state.
 //
 //   spawn     create the object, acquire the name
 //   restart   acquire the daemon, restore the checkpoint, replay the log
 //   standby   restore the checkpoint, replay as the source directs, acquire (the cutover), replay the rest
 //   follower  restore the checkpoint, follow the log until promoted, acquire, replay the rest
+//   courier   acquire a daemon that has exited, and only deliver its outputs, without the program
 //
 // An idle instance has no task. The sections of private methods name their source files.
 //
@@ -26,7 +27,7 @@ namespace aspen::daemon {
 
 class Instance : public std::enable_shared_from_this<Instance> {
  public:
-  enum class Start : uint8_t { spawn, restart, standby, follower };
+  enum class Start : uint8_t { spawn, restart, standby, follower, courier };
   enum class Stage : uint8_t { preparing, acquiring, acquired, serving, running };
   using Ended = std::function<void(const Instance& instance, const Error& why)>;
 
@@ -79,6 +80,7 @@ class Instance : public std::enable_shared_from_this<Instance> {
   // Ignores rows that are older than those that it has.
   void update_authorities(const Stored& stored);
 
+  bool is_courier() const { return how_ == Start::courier; }
   bool following() const { return how_ == Start::follower && !promotion_; }
   // Acquires the daemon as `current` shows it. A follower that cannot continue from its state ends instead.
   void promote(Stored current);
@@ -109,6 +111,8 @@ class Instance : public std::enable_shared_from_this<Instance> {
   // It will process nothing beyond the processor's gate.
   bool holding() const { return closing_ || parked_; }
   bool migrating() const { return migrating_; }
+  // It is on its way to another host, as opposed to crashing or being ended.
+  bool moves_on() const { return !leaving_ && (migrating_ || (closing_ && !deliveries_.exits())); }
   bool leaving() const { return leaving_; }
   bool owns() const { return stage_ >= Stage::acquired && !ended_; }
   bool runs_freely() const { return stage_ == Stage::running && serving() && !reserved_ && !holding(); }
@@ -209,6 +213,7 @@ class Instance : public std::enable_shared_from_this<Instance> {
   rt::Task<Result<>> leave(rt::Cx& cx, Verdict verdict);
   rt::Task<Result<>> crash(rt::Cx& cx, Verdict verdict);
   rt::Task<Result<>> exit(rt::Cx& cx, Verdict verdict);
+  rt::Task<Result<>> run_courier(rt::Cx& cx);
   rt::Task<Result<>> diverge(rt::Cx& cx, std::string reason);
   rt::Task<Result<>> release(rt::Cx& cx, std::function<void(Record&)> change);
 

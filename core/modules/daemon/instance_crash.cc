@@ -120,7 +120,11 @@ rt::Task<Result<>> Instance::crash(rt::Cx& cx, Verdict verdict) {
   }
   ASPEN_CO_CHECK(co_await deliveries_.flush(cx, kCloseFlushTime));
   // The next instance continues the outputs, unless it loses them with the state.
-  if (!settings().is_volatile) ASPEN_CO_CHECK(co_await deliveries_.hand_over(cx));
+  if (!from_.record.policy.group.empty()) {
+    ASPEN_CO_CHECK(co_await deliveries_.store_outbox(cx));
+  } else if (!settings().is_volatile) {
+    ASPEN_CO_CHECK(co_await deliveries_.hand_over(cx));
+  }
   co_return co_await release(cx, [&](Record& record) {
     record.suspect = suspect;
     mark_exited(record, ExitKind::error, reason);
@@ -139,11 +143,23 @@ rt::Task<Result<>> Instance::exit(rt::Cx& cx, Verdict verdict) {
     ASPEN_CO_CHECK(co_await wait_until(cx, changed_, give_up));
   if (const std::optional<Summary> last = summary())
     std::ignore = co_await storage_.put_summary(cx, owner_, *last);
+  ASPEN_CO_CHECK(co_await deliveries_.store_outbox(cx));
   co_return co_await release(cx, [&](Record& record) {
-    deliveries_.note_exit();
     record.exit_position = verdict.position;
     mark_exited(record, verdict.reason.empty() ? ExitKind::normal : ExitKind::error, verdict.reason);
   });
+}
+
+rt::Task<Result<>> Instance::run_courier(rt::Cx& cx) {
+  leaving_ = true;
+  ASPEN_CO_CHECK(co_await deliveries_.load_outbox(cx));
+  ASPEN_CO_CHECK(co_await acquire(cx, from_, Phase::exited));
+  deliveries_.start();
+  ASPEN_CO_CHECK(co_await until(cx, [this] { return !signer_.awaits_tenure(); }));
+  if (const std::optional<Summary> last = summary())
+    std::ignore = co_await storage_.put_summary(cx, owner_, *last);
+  ASPEN_CO_CHECK(co_await deliveries_.empty_outbox(cx));
+  co_return co_await release(cx, [](Record&) {});
 }
 
 // Nothing of what the replay did is stored.

@@ -4,10 +4,14 @@
 #include "core/modules/daemon/event_headers.h"
 #include "core/modules/daemon/instance.h"
 #include "core/modules/daemon/model_events.h"
+#include "core/modules/daemon/sender.h"
 
 namespace aspen::daemon {
 
 void Instance::offer(const NodeId& sender, Event event, Respond respond, Share sender_share) {
+  // A sender of an earlier release takes any owner for a host.
+  if (is_courier() && owns() && event.life == from_.life && event.epoch == owner_.epoch)
+    return respond(Reply{.error = check_not_exited(name_, from_.record).error()});
   if (stage_ < Stage::serving) {
     return respond(Retry{fmt::format("node {} is restoring it", owner_.host.short_string())});
   }

@@ -42,6 +42,10 @@ rt::Task<Result<>> Instance::park(rt::Cx& cx) {
 rt::Task<Result<>> Instance::prepare_shutdown(rt::Cx& cx, bool moves) {
   closing_ = true;
   if (!owns()) co_return Result<>();
+  if (is_courier()) {
+    ASPEN_CO_CHECK(co_await deliveries_.hand_over(cx));
+    co_return co_await deliveries_.store_progress(cx);
+  }
   if (leaving_) co_return co_await until(cx, [] { return false; });
   // This is no death.
   if (!serving()) co_return co_await storage_.update(cx, owner_, acquit);
@@ -54,8 +58,8 @@ rt::Task<Result<>> Instance::prepare_shutdown(rt::Cx& cx, bool moves) {
   if (!is_saved() && !ASPEN_MUTANT("daemon-closes-unsaved") && !co_await save(cx))
     ASPEN_CO_CHECK(co_await store_outcomes(cx));
   ASPEN_CO_CHECK(co_await deliveries_.flush(cx, kCloseFlushTime));
-  if (!moves) deliveries_.note_exit();
-  if (moves) ASPEN_CO_CHECK(co_await deliveries_.hand_over(cx));
+  auto stopped = moves ? deliveries_.hand_over(cx) : deliveries_.store_outbox(cx);
+  ASPEN_CO_CHECK(co_await std::move(stopped));
   ASPEN_CO_CHECK(co_await update(cx, [&](Record& record) {
     record.notes.paused = is_saved();
     deliveries_.write_to(record);

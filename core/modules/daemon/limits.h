@@ -38,10 +38,10 @@ inline constexpr DurationNs kTimerRecheckPeriod = 10 * kSecond;  // in case the 
 inline constexpr size_t kOutputBytesMax = 32U << 20;
 inline constexpr size_t kChainsMax = 1024;  // of one daemon; the least recently used one starts again
 inline constexpr size_t kCauseBytesMax = 1024;
-inline constexpr DurationNs kDeliveredDelay = kSecond;     // until a delivery is recorded
-inline constexpr DurationNs kExitFlushTime = 5 * kSecond;  // that an exit waits for outputs
-inline constexpr DurationNs kCloseFlushTime =
-    100 * kMillisecond;  // and a closing host, which stores the rest
+inline constexpr DurationNs kDeliveredDelay = kSecond;             // until a delivery is recorded
+inline constexpr DurationNs kExitFlushTime = 5 * kSecond;          // that an exit waits for outputs
+inline constexpr DurationNs kLeftOutputsTime = 120 * kSecond;      // that those of a stopped daemon are tried
+inline constexpr DurationNs kCloseFlushTime = 100 * kMillisecond;  // that a close waits for outputs
 
 // Signed daemons.
 inline constexpr size_t kSealDepthMax = 5;  // a cause with the longest names has room for this path

@@ -194,6 +194,11 @@ inline uint32_t snapshot_version(const Record& record) {
   return record.checkpoint.bytes == 0 ? 0 : record.notes.state_version.value_or(0);
 }
 
+// It has exited, and no supervisor or group will restart it.
+inline bool has_ended(const Record& record) {
+  return record.phase == Phase::exited && (record.policy.group.empty() || record.exit.is_final);
+}
+
 inline void mark_exited(Record& record, ExitKind kind, std::string message) {
   record.phase = Phase::exited;
   record.exit = {record.exit.count + 1, kind, std::move(message)};
@@ -516,18 +521,31 @@ struct Tally {
   }
 };
 
+// The outputs that a daemon had left when it exited, as a checkpoint without a state.
+struct StoredOutbox {
+  CheckpointId id;
+  uint64_t exits = 0;  // that Exit::count
+
+  static void fields(auto& self, auto& field) {
+    field("id", self.id);
+    field("exits", self.exits);
+  }
+};
+
 // How far the outputs on channels have got. Earlier releases ignore this row and the next.
 struct Progress {
   static constexpr uint64_t kKind = 17;
   uint64_t epoch = 0;
   bool is_exact = false;  // the host of that epoch has published nothing since
   uint64_t doubtful = 0;  // a host that crashed may have published the outputs of the inputs up to here
+  std::optional<StoredOutbox> outbox = {};
   channel::Debts debts = {};
 
   static void fields(auto& self, auto& field) {
     field("epoch", self.epoch);
     field("is_exact", self.is_exact);
     field("doubtful", self.doubtful);
+    field("outbox", self.outbox);
     channel::Debts::fields(self.debts, field);
   }
 };

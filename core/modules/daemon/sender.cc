@@ -22,7 +22,7 @@ Result<> check_not_exited(const std::string& name, const Record& record) {
   if (record.policy.is_job())
     return std::unexpected(
         Error(code::WRONG_KIND, Applied::NO, fmt::format("{:?} is a job, so it takes no events", name)));
-  if (record.phase != Phase::exited || (!record.policy.group.empty() && !record.exit.is_final)) return {};
+  if (!has_ended(record)) return {};
   const std::string& group = record.policy.group;
   const std::string hint =
       group.empty() ? ""

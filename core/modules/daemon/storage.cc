@@ -274,6 +274,12 @@ rt::Task<Result<Progress>> Storage::read_progress(rt::Cx& cx) {
   co_return got.record ? decode_row<Progress>(got.record->value, name_).value_or(Progress()) : Progress();
 }
 
+rt::Task<Result<std::optional<StoredOutbox>>> Storage::find_outbox(rt::Cx& cx, const Record& record) {
+  if (!has_ended(record) || record.policy.is_job()) co_return std::nullopt;
+  ASPEN_CO_TRY(const Progress progress, co_await read_progress(cx));
+  co_return progress.outbox&& progress.outbox->exits == record.exit.count ? progress.outbox : std::nullopt;
+}
+
 rt::Task<Result<bool>> Storage::is_pinned(rt::Cx& cx, NodeId host) {
   ASPEN_CO_TRY(const kv::GetReply got, co_await store_.get(cx, {pin_key()}));
   co_return got.record.has_value() && got.record->value == codec::encode(Pin{host});

@@ -39,8 +39,9 @@ struct Stored {
   Authorities authorities = {};
 
   bool exists() const { return life != 0 && record.phase != Phase::stopping; }
-  // The two rows are read one after the other, so their epochs can differ.
-  bool hosted() const { return owner && owner->epoch == record.epoch; }
+  // The two rows are read one after the other, so their epochs can differ. The owner of a daemon that has
+  // exited is only its courier.
+  bool hosted() const { return owner && owner->epoch == record.epoch && record.phase != Phase::exited; }
 };
 
 // The key of a daemon's Notes is that of its record and this byte.
@@ -81,6 +82,8 @@ class Storage {
   rt::Task<Result<Reads>> reads_of_restart(rt::Cx& cx, const Record& record);
   // Empty if there is none, or if it is damaged.
   rt::Task<Result<Progress>> read_progress(rt::Cx& cx);
+  // None unless the daemon has ended, and needs a courier.
+  rt::Task<Result<std::optional<StoredOutbox>>> find_outbox(rt::Cx& cx, const Record& record);
   rt::Task<Result<bool>> is_pinned(rt::Cx& cx, NodeId host);
   // Has no effect unless the daemon has an owner.
   rt::Task<Result<>> pin(rt::Cx& cx, NodeId host);

@@ -123,7 +123,8 @@ struct Info {
   bool revoked = false;  // the problem is a revoked ticket
   uint64_t life = 0;
   std::string identity = {};
-  bool quarantines = false;  // the problem is its quarantine
+  bool needs_courier = false;  // the problem is the outbox that it has left
+  bool quarantines = false;    // the problem is its quarantine
 };
 
 struct Migrated {

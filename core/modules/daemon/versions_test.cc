@@ -106,7 +106,7 @@ TEST_F(Deploys, AClosingHostSavesAllBeforeItMovesAny) {
   EXPECT_EQ(b_.program->events, 0U);
 }
 
-TEST_F(Deploys, TheLastOutputsOfADaemonThatExitsReachASlowSubscriber) {
+TEST_F(Deploys, TheLastOutputsOfAStoppedDaemonReachASlowSubscriber) {
   using channel::Channels;
   const auto subscribe = [](Channels& channels, rt::Cx& cx) {
     return channels.subscribe_with(cx, "won",
@@ -114,16 +114,48 @@ TEST_F(Deploys, TheLastOutputsOfADaemonThatExitsReachASlowSubscriber) {
   };
   const uint64_t id = b_.with<Channels, uint64_t>(subscribe, DaemonNode::kPatience).value();
   for (const char* data : {"1", "2", "3"}) a_.effects.push_back({EffectKind::publish, "won", data});
-  a_.effects.push_back({EffectKind::exit});
   deploy(a_, 1);
   ASSERT_EQ(a_.spawn(), "ok");
   EXPECT_EQ(member_.call("do"), "1");
-  EXPECT_EQ(member_.info().phase, "exited");
+  EXPECT_EQ(member_.stop(), "ok");
   const auto next = [id](Channels& channels, rt::Cx& cx) { return channels.next(cx, id, 1); };
   for (const char* data : {"1", "2", "3"})
     EXPECT_EQ(
         (b_.with<Channels, std::vector<channel::Message>>(next, DaemonNode::kPatience)).value().at(0).data,
         data);
+}
+
+TEST_F(Deploys, AnyVersionDeliversWhatADaemonLeftAtItsExit) {
+  deploy(b_, 1);
+  ASSERT_EQ(b_.spawn("bank"), "ok");
+  b_.unregister();
+  a_.effects = {{EffectKind::send, "bank", "x"}, {EffectKind::exit}};
+  a_.names = {"d"};
+  deploy(a_, 2);
+  ASSERT_EQ(a_.spawn(), "ok");
+  EXPECT_EQ(member_.call("do"), "1");
+  EXPECT_THAT(member_.call("a"), testing::HasSubstr("has exited"));
+  a_.unregister();
+  EXPECT_TRUE(eventually([&] { return member_.info().problem.contains("its last outputs wait"); }));
+  deploy(b_, 1);
+  EXPECT_TRUE(eventually([&] { return member_.call("?", "bank") == "x"; }));
+  EXPECT_EQ(b_.program->objects, 1U);
+  EXPECT_EQ(member_.info().phase, "exited");
+  EXPECT_EQ(member_.info().version, 2U);
+}
+
+TEST_F(Deploys, AClosingHostSavesADaemonThatWaitsForItsSupervisor) {
+  deploy(a_, 1);
+  const auto supervise = [](Fleet& fleet, rt::Cx& cx) {
+    return fleet.supervise(cx, "s", {"d"}, {"log"}, {});
+  };
+  ASSERT_EQ(outcome(member_.with<Fleet, GroupInfo>(supervise, DaemonNode::kPatience)), "ok");
+  EXPECT_EQ(member_.call("a", "s/d"), "1");
+  deploy(b_, 2);
+  EXPECT_THAT(member_.call("!", "s/d"), testing::HasSubstr("boom"));
+  retire(a_);
+  EXPECT_TRUE(eventually([&] { return b_.program->restores > 0; }));
+  EXPECT_EQ(member_.call("?", "s/d"), "a");
 }
 
 TEST_F(Deploys, ARebalanceKeepsPinsAndVersionsAndThenMovesNothing) {

@@ -90,7 +90,8 @@ void View::on_record(const std::string& name, const kv::Record* row) {
   const bool should_follow = std::ranges::count(stored.record.policy.standbys, services_.id()) > 0;
   // These changes leave the Owner row, which the host watches, as it is.
   const bool unowned =
-      !instance && (phase == Phase::recovering || phase == Phase::stopping || row == nullptr);
+      !instance && (phase == Phase::recovering || phase == Phase::stopping ||
+                    (phase == Phase::exited && stored.record.exit.is_final) || row == nullptr);
   if (services_.placer->on_record(name, stored) || unowned || follows || should_follow) host_.schedule(name);
   services_.drainer->on_record(name);
   relay_.on_record(name, stored);

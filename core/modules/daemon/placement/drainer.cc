@@ -1,5 +1,6 @@
 #include "core/modules/daemon/placement/drainer.h"
 
+#include "core/base/loss.h"
 #include "core/modules/daemon/control.h"
 #include "core/modules/daemon/placement/placer.h"
 
@@ -11,6 +12,17 @@ bool Drainer::draining() const {
 
 bool Drainer::must_leave(const Instance& instance) const {
   return !instance.following() && (draining() || host_.retiring(instance.kind()));
+}
+
+bool Drainer::has_crashed(const std::string& kind) const {
+  return std::ranges::any_of(host_.crashed(), [&](const auto& one) { return one.second == kind; });
+}
+
+// Of all kinds, because a supervisor restarts a child only while the earlier ones run.
+rt::Task<Result<>> Drainer::await_restarts(rt::Cx& cx) {
+  for (const TimeNs end = cx.after(kHandOverRestartTime); !host_.crashed().empty() && cx.now() < end;)
+    ASPEN_CO_CHECK(co_await cx.sleep(kFollowPeriod));
+  co_return Result<>();
 }
 
 void Drainer::on_change() {
@@ -98,6 +110,7 @@ rt::Task<Result<>> Drainer::shut_down(rt::Cx& cx, std::shared_ptr<Instance> inst
 
 rt::Task<Result<>> Drainer::move(rt::Cx& cx, std::shared_ptr<Instance> instance) {
   const std::string& name = instance->name();
+  if (instance->is_courier()) co_return co_await shut_down(cx, instance);
   if (host_.retiring(instance->kind()) && instance->stage() == Instance::Stage::acquired &&
       instance->migration() == 0) {
     const auto restarted = [&](rt::Cx& task) { return instance->wait_running(task); };
@@ -121,7 +134,7 @@ rt::Task<Result<>> Drainer::move(rt::Cx& cx, std::shared_ptr<Instance> instance)
 void Drainer::retire(uint64_t registration) {
   if (!host_.begin_retiring(registration)) return;
   const std::string kind = host_.queue(registration)->kind();
-  if (!host_.has_crashed(kind) && std::ranges::none_of(host_.instances(), [&](const auto& entry) {
+  if (!has_crashed(kind) && std::ranges::none_of(host_.instances(), [&](const auto& entry) {
         return entry.second->kind() == kind && !entry.second->following();
       }))
     return host_.remove_kind(registration);
@@ -129,6 +142,11 @@ void Drainer::retire(uint64_t registration) {
   preparing_.insert(kind);
   services_.tasks.spawn("daemon hand-over", [this, registration, kind](rt::Cx& cx) -> rt::Task<Result<>> {
     const Result<> finished = co_await finish_retiring(cx, kind);
+    preparing_.erase(kind);
+    for (const auto& [name, its_kind] : host_.crashed()) {
+      if (its_kind == kind)
+        report_loss("{} has not restarted since its crash, so its next host replays its events", label(name));
+    }
     host_.remove_kind(registration);
     --retiring_;
     changed_.notify_all();
@@ -143,16 +161,19 @@ rt::Task<Result<>> Drainer::finish_retiring(rt::Cx& cx, std::string kind) {
   if (!services_.placer->providers({.kind = kind}).empty() &&
       !ASPEN_MUTANT("daemon-moves-before-it-is-saved"))
     std::ignore = co_await park(cx, kind, false);
-  preparing_.erase(kind);
-  sweep();
+  const auto move_all = [&](rt::Cx& task) -> rt::Task<Result<>> {
+    ASPEN_CO_CHECK(co_await await_restarts(task));
+    preparing_.erase(kind);
+    sweep();
+    co_return co_await wait_for_kind(task, kind);
+  };
   const auto serve_parked = [&](rt::Cx& task) -> rt::Task<Result<>> {
     for (;;) {
       ASPEN_CO_CHECK(co_await task.sleep(kParkTime));
       ASPEN_CO_CHECK(co_await park(task, kind, true));
     }
   };
-  ASPEN_CO_CHECK(
-      co_await first_of(cx, [&](rt::Cx& task) { return wait_for_kind(task, kind); }, serve_parked));
+  ASPEN_CO_CHECK(co_await first_of(cx, move_all, serve_parked));
   // Their moves have stalled, or never began.
   bool any = false;
   for (const auto& [name, instance] : host_.instances()) {
@@ -206,7 +227,7 @@ rt::Task<Result<>> Drainer::park(rt::Cx& cx, std::string kind, bool again) {
 rt::Task<Result<>> Drainer::wait_for_kind(rt::Cx& cx, const std::string& kind) {
   progress_at_ = cx.now();
   for (const TimeNs limit = cx.after(kHandOverTimeMax);;) {
-    TimeNs until = host_.has_crashed(kind) ? progress_at_ + kHandOverStallTime : 0;
+    TimeNs until = has_crashed(kind) ? progress_at_ + kHandOverStallTime : 0;
     for (const auto& [name, instance] : host_.instances()) {
       if (instance->kind() != kind || instance->following()) continue;
       // One that is idle may be waiting for its turn.
@@ -217,7 +238,7 @@ rt::Task<Result<>> Drainer::wait_for_kind(rt::Cx& cx, const std::string& kind) {
     }
     until = std::min(until, limit);
     if (cx.now() >= until) co_return Result<>();
-    ASPEN_CO_CHECK(co_await wait_until(cx, changed_, std::min(until, cx.after(kRecheckPeriod))));
+    ASPEN_CO_CHECK(co_await wait_until(cx, changed_, std::min(until, cx.after(kFollowPeriod))));
   }
 }
 

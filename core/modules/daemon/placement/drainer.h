@@ -34,6 +34,8 @@ class Drainer {
 
  private:
   bool draining() const;
+  bool has_crashed(const std::string& kind) const;
+  rt::Task<Result<>> await_restarts(rt::Cx& cx);
   void sweep();
   void enqueue(const std::string& name);
   void start_moves();

@@ -50,6 +50,7 @@ inline constexpr size_t kRebalanceFailuresMax = 16;              // then an oper
 // A closing host stops moving its daemons after the first of these, or the second without progress.
 inline constexpr DurationNs kHandOverTimeMax = 60 * kSecond;
 inline constexpr DurationNs kHandOverStallTime = 3 * kSecond;
+inline constexpr DurationNs kHandOverRestartTime = 15 * kSecond;  // for supervisors to restart its daemons
 // It waits longer for a snapshot than the kStuckTime for an event.
 inline constexpr DurationNs kHandOverSnapshotTime = 10 * kSecond;
 // A daemon that is in one callback for this long leaves its place among the kMovesMax to another.

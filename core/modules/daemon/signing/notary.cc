@@ -8,8 +8,8 @@ namespace {
 
 bool holds_tenure(const NodeId& caller, const Tenure& tenure, const Stored& stored) {
   if (ASPEN_MUTANT("daemon-attests-any-host")) return true;
-  return tenure.host == caller && stored.hosted() && stored.owner->host == caller &&
-         stored.owner->epoch == tenure.epoch;
+  return tenure.host == caller && stored.owner && stored.record.epoch == tenure.epoch &&
+         stored.owner->host == caller && stored.owner->epoch == tenure.epoch;
 }
 
 // Whoever may use the parent could also host it, so comparing the two states would prove no more.
