@@ -1,5 +1,7 @@
 #include "core/lab/workloads/output_load.h"
 
+#include <ranges>
+
 #include "core/modules/fleet/fleet.h"
 #include "core/rt/timeout.h"
 
@@ -260,6 +262,34 @@ rt::Task<Result<>> OutputLoad::check_isolation(rt::Cx& cx, Visit at) {
   co_return Result<>();
 }
 
+rt::Task<Result<>> OutputLoad::check_balance(rt::Cx& cx, Visit at) {
+  auto& daemons = at.engine->modules().get<daemon::Daemons>();
+  auto& fleet = at.engine->modules().get<daemon::Fleet>();
+  std::vector<NodeId> late{machine(2).engine()->id(), machine(3).engine()->id()};
+  for (const NodeId& host : late) ASPEN_CO_CHECK(co_await fleet.cordon(cx, host));
+  for (int i = 0; i < 20; ++i) ASPEN_CO_CHECK(co_await daemons.spawn(cx, kRoomKind, std::to_string(i), {}));
+  std::array<uint64_t, 2> epochs{};
+  std::map<NodeId, size_t> loads;
+  for (uint64_t& sum : epochs) {
+    // The second time it only makes the hosts look again.
+    ASPEN_CO_CHECK(co_await fleet.cordon(cx, late[0]));
+    for (const NodeId& host : late) ASPEN_CO_CHECK(co_await fleet.uncordon(cx, host));
+    ASPEN_CO_CHECK(co_await cx.sleep(daemon::kBalanceQuietTime + (4 * kSecond)));
+    ASPEN_CO_TRY(const auto rooms, co_await daemons.list(cx, ""));
+    loads.clear();
+    for (const daemon::Info& room : rooms) {
+      sum += room.epoch;
+      if (room.host) ++loads[*room.host];
+    }
+  }
+  const auto [least, most] = std::ranges::minmax(std::views::values(loads));
+  if (loads.size() < kHosts || most > least + 1 || epochs[0] != epochs[1]) {
+    world_.violate("hosts get their share", fmt::format("they have {} to {} daemons, and {} moved late",
+                                                        least, most, epochs[1] - epochs[0]));
+  }
+  co_return Result<>();
+}
+
 rt::Task<Result<>> OutputLoad::audit(rt::Cx& cx, Visit at) {
   OutputLedger::Counts last;
   // A dead reliable subscriber holds the rooms up for a minute, and a full queue can shed the last output.
@@ -280,6 +310,7 @@ rt::Task<Result<>> OutputLoad::audit(rt::Cx& cx, Visit at) {
     ASPEN_CO_CHECK(co_await cx.sleep(3 * kSecond));
   }
   ledger_.check(last);
+  if (orderly_ && world_.seed() % 4 == 1) ASPEN_CO_CHECK(co_await check_balance(cx, at));
   if (orderly_) ASPEN_CO_CHECK(co_await check_isolation(cx, at));
   co_return Result<>();
 }

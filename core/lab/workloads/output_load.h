@@ -7,6 +7,7 @@
 //                                     event, unless it is compatible
 //   "daemons recover"                 on the version that ran them last; after an orderly run, on the newest
 //   "a subscriber holds up no other daemon"
+//   "hosts get their share"           by themselves, and then nothing moves
 #pragma once
 
 #include "core/lab/oracles/output_ledger.h"
@@ -53,6 +54,7 @@ class OutputLoad final : public Load {
   rt::Task<Result<>> act(rt::Cx& cx, Visit at);
   rt::Task<Result<uint64_t>> bid(rt::Cx& cx, Visit at, std::string room);
   rt::Task<Result<>> check_isolation(rt::Cx& cx, Visit at);
+  rt::Task<Result<>> check_balance(rt::Cx& cx, Visit at);
   rt::Task<Result<>> audit(rt::Cx& cx, Visit at);
 
   World& world_;

@@ -117,6 +117,7 @@ void Deliveries::resume() {
   stage_ = Stage::resuming;
   launch("daemon delivered", [this](rt::Cx& cx) -> rt::Task<Result<>> {
     ASPEN_CO_CHECK(co_await store_progress(cx));
+    ASPEN_CO_CHECK(cx.checkpoint());
     stage_ = Stage::open;
     ledger_->paused = false;
     changed_.notify_all();

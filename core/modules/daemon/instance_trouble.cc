@@ -19,8 +19,12 @@ std::pair<Trouble, std::string> Instance::trouble() const {
   const Result<>& outcome = core_.snapshot_outcome();
   const std::string refusal = checkpoints_.refusal();
   if (outcome && refusal.empty()) {
-    if (log_problems_.empty()) return {};
-    return {Trouble::unsaved, log_problems_.begin()->second};  // earlier releases know no other kind
+    // Earlier releases know no other kind of trouble for these.
+    if (!log_problems_.empty()) return {Trouble::unsaved, log_problems_.begin()->second};
+    if (core_.outputs.bytes() < kOutputBytesMax / (notes().trouble == Trouble::unsaved ? 2 : 1)) return {};
+    return {Trouble::unsaved,
+            fmt::format("the outbox of {} has filled up, so its senders wait; check the receivers of {:?}",
+                        label(name_), core_.outputs.oldest().to.name)};
   }
   return {Trouble::unsaved,
           fmt::format("{} gets no new checkpoint, so correct this before its host closes: {}", label(name_),

@@ -94,10 +94,16 @@ void Outputs::skip_through(uint64_t sequence) {
   }
 }
 
+const Output& Outputs::oldest() const {
+  const Output* found = unsettled_.empty() ? &queues_.begin()->second.front() : &unsettled_.begin()->second;
+  for (const auto& [name, queue] : queues_) {
+    if (queue.front().sequence < found->sequence) found = &queue.front();
+  }
+  return *found;
+}
+
 uint64_t Outputs::delivered() const {
-  uint64_t through = unsettled_.empty() ? last_ : unsettled_.begin()->first - 1;
-  for (const auto& [name, queue] : queues_) through = std::min(through, queue.front().sequence - 1);
-  return std::max(through, skipped_);
+  return std::max(size_ == 0 ? last_ : std::min(last_, oldest().sequence - 1), skipped_);
 }
 
 }  // namespace aspen::daemon

@@ -47,6 +47,8 @@ class Outputs {
   const Queues& queues() const { return queues_; }
   // The sequence number up to which all outputs have arrived.
   uint64_t delivered() const;
+  // Requires: there is one.
+  const Output& oldest() const;
   size_t size() const { return size_; }
   size_t bytes() const { return bytes_; }
 

@@ -1,4 +1,4 @@
-// Deploys under the defaults of 0.5, closing hosts and balance, on whole nodes.
+// Hosts with the defaults of 0.5, on whole nodes: versions, endings, outboxes and balance.
 #include <gmock/gmock.h>
 
 #include "core/modules/admin/admin.h"
@@ -33,6 +33,13 @@ class Deploys : public node::ClusterTest {
     return outcome(member_.with<admin::Admin, admin::ForcedAction>(
         [](admin::Admin& admin, rt::Cx& cx) { return admin.force(cx, "accept", "d", {}); },
         DaemonNode::kPatience));
+  }
+  uint64_t subscribe_with_one_slot() {
+    const auto subscribe = [](channel::Channels& channels, rt::Cx& cx) {
+      return channels.subscribe_with(cx, "won",
+                                     {.delivery = channel::DeliveryClass::reliable, .queue_messages = 1});
+    };
+    return b_.with<channel::Channels, uint64_t>(subscribe, DaemonNode::kPatience).value();
   }
   Result<Rebalanced> rebalance(const std::string& kind = "") {
     return member_.with<Fleet, Rebalanced>(
@@ -108,11 +115,7 @@ TEST_F(Deploys, AClosingHostSavesAllBeforeItMovesAny) {
 
 TEST_F(Deploys, TheLastOutputsOfAStoppedDaemonReachASlowSubscriber) {
   using channel::Channels;
-  const auto subscribe = [](Channels& channels, rt::Cx& cx) {
-    return channels.subscribe_with(cx, "won",
-                                   {.delivery = channel::DeliveryClass::reliable, .queue_messages = 1});
-  };
-  const uint64_t id = b_.with<Channels, uint64_t>(subscribe, DaemonNode::kPatience).value();
+  const uint64_t id = subscribe_with_one_slot();
   for (const char* data : {"1", "2", "3"}) a_.effects.push_back({EffectKind::publish, "won", data});
   deploy(a_, 1);
   ASSERT_EQ(a_.spawn(), "ok");
@@ -123,6 +126,20 @@ TEST_F(Deploys, TheLastOutputsOfAStoppedDaemonReachASlowSubscriber) {
     EXPECT_EQ(
         (b_.with<Channels, std::vector<channel::Message>>(next, DaemonNode::kPatience)).value().at(0).data,
         data);
+}
+
+TEST_F(Deploys, AFullOutboxHoldsUpOnlyItsOwnDaemon) {
+  subscribe_with_one_slot();
+  a_.effects = {{EffectKind::publish, "won", Bytes(kEventBytesMax, 'x')}};
+  deploy(a_, 1);
+  for (const char* name : {"d", "other"}) ASSERT_EQ(a_.spawn(name), "ok");
+  for (size_t i = 1; i <= (kOutputBytesMax / kEventBytesMax) + 1; ++i)
+    ASSERT_EQ(a_.call("do"), std::to_string(i));
+  EXPECT_TRUE(eventually([&] { return member_.info().problem.ends_with("receivers of \"won\""); }));
+  EXPECT_TRUE(eventually([&] { return a_.call("?", "d", kSecond / 4).contains("8 undelivered outputs"); }));
+  EXPECT_EQ(a_.call("a", "other"), "1");
+  b_.close();
+  EXPECT_TRUE(eventually([&] { return member_.info().problem.empty(); }));
 }
 
 TEST_F(Deploys, AnyVersionDeliversWhatADaemonLeftAtItsExit) {
