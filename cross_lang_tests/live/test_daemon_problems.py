@@ -86,3 +86,14 @@ def test_a_stuck_daemon_is_a_warning(shell: Shell, programs: Any) -> None:
     assert verdict == "warning" and detail.startswith('daemon "kiosk" is stuck: ')
     until(lambda: re.search(r"^aspen_daemon_stuck{.*} 1$", shell("metrics"), re.MULTILINE))
     shell("daemon", "stop", "kiosk")
+
+
+def test_a_rebalance_gives_a_later_host_its_share(shell: Shell, programs: Any) -> None:
+    first = programs.start("python", "till_host", 1).stdout.readline().strip()
+    for name in "abcd":
+        shell("daemon", "spawn", "till", name)
+    programs.start("python", "till_host", 1).stdout.readline()
+    assert shell("daemon", "rebalance", "till") == "moved 2 of 4 daemons\n"
+    assert [shell.json("daemon", "info", name)["host"] for name in "abcd"].count(first) == 2
+    assert shell.json("daemon", "rebalance") == {"daemons": 4, "moved": 0}
+    assert "NOT_FOUND" in shell("daemon", "rebalance", "tills", status=None)

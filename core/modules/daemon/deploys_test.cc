@@ -1,6 +1,7 @@
 // Hosts with the defaults of 0.5, on whole nodes: versions, endings, outboxes and balance.
 #include <gmock/gmock.h>
 
+#include "core/base/limit_settings.h"
 #include "core/modules/admin/admin.h"
 #include "core/modules/daemon/test_node.h"
 #include "core/modules/fleet/fleet.h"
@@ -173,6 +174,14 @@ TEST_F(Deploys, AClosingHostSavesADaemonThatWaitsForItsSupervisor) {
   retire(a_);
   EXPECT_TRUE(eventually([&] { return b_.program->restores > 0; }));
   EXPECT_EQ(member_.call("?", "s/d"), "a");
+}
+
+TEST_F(Deploys, TheTimeForARestoreIsASetting) {
+  ASSERT_TRUE(set_limits("daemon_restore_seconds=1"));
+  a_.hangs = WorkKind::restore;
+  deploy(a_, 1);
+  EXPECT_THAT(a_.spawn_with({.snapshot = {"a"}}), testing::HasSubstr("it took over 1 s"));
+  EXPECT_TRUE(set_limits(""));
 }
 
 TEST_F(Deploys, ARebalanceKeepsPinsAndVersionsAndThenMovesNothing) {
