@@ -37,10 +37,10 @@ REASONS = {
     """,
     "an operator's command, which carries no data of programs": """
         blob_collect blob_convert channel_policy_remove channel_policy_set event_log_recover force force_inspect
-        force_sign force_submit group_forget daemon_rebalance host_cordon host_uncordon jobs_hook_remove jobs_hook_set kv_protect
+        force_sign force_submit group_forget host_cordon host_uncordon jobs_hook_remove jobs_hook_set kv_protect
         member_decommission object_remove operator_keygen placement_move revoke revoke_member store_create store_delete
         group_recover member_check store_recover store_set_replicas subnet_set_rules wasm_remove
-        event_log_restore store_restore upgrade_finish upgrade_hold upgrade_status clock_correct
+        event_log_restore store_restore upgrade_finish upgrade_hold upgrade_status clock_correct daemon_rebalance
     """,
     "reads or sets what the node knows of itself and its peers": """
         connection_watch_next connection_watch_open mesh_explain mesh_find mesh_peers mesh_set_capabilities
