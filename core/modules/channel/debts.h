@@ -46,26 +46,30 @@ struct Debt {
   }
 };
 
-struct ReliableGroup {
-  std::string name;
+// A reliable queue group or subscription that gets a daemon's outputs. The mesh does not show a group while
+// its members restart. It forgets a paused subscriber if all nodes that knew it restart.
+struct Creditor {
+  std::string group;  // or empty
   std::string pattern;
+  Receiver single = {};
 
-  auto operator<=>(const ReliableGroup&) const = default;
+  auto operator<=>(const Creditor&) const = default;
   static void fields(auto& self, auto& field) {
-    field("name", self.name, {.max = module::kNameBytesMax, .text = true});
+    field("group", self.group, {.max = module::kNameBytesMax, .text = true});
     field("pattern", self.pattern, {.max = module::kNameBytesMax, .text = true});
+    field("single", self.single);
   }
 };
 
 struct Debts {
   uint64_t published = 0;  // of the outputs up to this one, only those in `owed` have yet to arrive
   std::vector<Debt> owed = {};
-  std::vector<ReliableGroup> groups = {};  // that get its outputs, also while their members restart
+  std::vector<Creditor> creditors = {};
 
   static void fields(auto& self, auto& field) {
     field("published", self.published);
     field("owed", self.owed, {.count = kDebtsMax});
-    field("groups", self.groups, {.count = kDebtGroupsMax});
+    field("creditors", self.creditors, {.count = kCreditorsMax});
   }
 };
 

@@ -52,7 +52,7 @@ size_t orphan_cost(const Payload& payload) {
 
 Claim::~Claim() {
   if (!linked()) return;
-  if (feed == nullptr) ++ledger->dropped_;
+  if (feed == nullptr && !group.empty()) ++ledger->dropped_;
   ledger->release(*this);
 }
 
@@ -101,9 +101,9 @@ Ledger::Ledger(Router& router, std::optional<Debts> inherited)
     }
     one.debt = std::move(debt);
   }
-  for (ReliableGroup& group : inherited->groups) {
-    router_.expect(group);
-    groups_.insert(std::move(group));
+  for (Creditor& creditor : inherited->creditors) {
+    router_.expect(creditor);
+    creditors_.insert(std::move(creditor));
   }
 }
 
@@ -129,8 +129,9 @@ SharedPayload Ledger::claim(const SharedPayload& output, std::string_view group,
   return {made, &made->payload};
 }
 
-void Ledger::note_group(ReliableGroup group) {
-  if (is_stored_ && groups_.size() < kDebtGroupsMax) has_new_group |= groups_.insert(std::move(group)).second;
+void Ledger::note_creditor(Creditor creditor) {
+  if (is_stored_ && creditors_.size() < kCreditorsMax / (creditor.group.empty() ? 2 : 1))
+    has_new_creditor |= creditors_.insert(std::move(creditor)).second;
 }
 
 void Ledger::note_published(uint64_t sequence) {
@@ -174,7 +175,7 @@ Debts Ledger::debts() {
     it = missed.count > 0 ? std::next(it) : written_off_.erase(it);
   }
   for (Claim* one = claims_.front(); one != nullptr; one = claims_.next(*one)) {
-    const Receiver to = one->feed != nullptr ? one->feed->outbox.receiver(*one->feed) : Receiver();
+    const Receiver to = one->feed != nullptr ? one->feed->outbox.receiver(*one->feed) : one->awaited;
     // A subscriber takes the outputs before its latest one for counted.
     if (Missed& missed = list.of(to, one->group).missed; one->sequence() < missed.through) {
       ++missed.count;
@@ -187,8 +188,9 @@ Debts Ledger::debts() {
       if (end > last_) list.add(debt.to, debt.group, std::max(first, last_ + 1), end, debt.may_repeat);
     }
   }
-  std::erase_if(groups_, [this](const ReliableGroup& group) { return !router_.knows(group); });
-  Debts all{.published = std::max(last_, inherited_through_), .groups = {groups_.begin(), groups_.end()}};
+  std::erase_if(creditors_, [this](const Creditor& one) { return !router_.knows(one); });
+  Debts all{.published = std::max(last_, inherited_through_),
+            .creditors = {creditors_.begin(), creditors_.end()}};
   list.move_to(all);
   return all;
 }

@@ -36,8 +36,9 @@ struct Claim : rt::ListNode<Claim> {
   SharedPayload original;
   Payload payload;
   std::string group;           // if that is reliable
-  const Feed* feed = nullptr;  // null while the group has no member
-  uint64_t position = 0;       // in the feed
+  const Feed* feed = nullptr;  // null while it waits for a member of the group, or for `awaited`
+  Receiver awaited;
+  uint64_t position = 0;  // in the feed
   MessageKind kind = MessageKind::live;
   Missed missed;  // on earlier hosts
   bool received = false;
@@ -60,9 +61,9 @@ class Ledger : public std::enable_shared_from_this<Ledger> {
   std::function<void()> on_change;
   // While set, publishing fails with UNAVAILABLE, so that debts() stays complete.
   bool paused = false;
-  // Set, with the same effect, when an output is the first for a reliable queue group. Store debts() and
-  // clear it. Otherwise a crash could leave the next host unaware of that group while its members restart.
-  bool has_new_group = false;
+  // Set, with the same effect, when an output is the first for a Creditor. Store debts() and clear it.
+  // Otherwise a crash could leave the next host unaware of that one.
+  bool has_new_creditor = false;
 
   bool is_stored() const { return is_stored_; }
   // The last output that was published through this ledger.
@@ -83,7 +84,8 @@ class Ledger : public std::enable_shared_from_this<Ledger> {
 
   // For the router. An output gets its claims, and then note_published().
   SharedPayload claim(const SharedPayload& output, std::string_view group, MessageKind kind);
-  void note_group(ReliableGroup group);
+  void note_creditor(Creditor creditor);
+  bool has_creditor(const Creditor& creditor) const { return creditors_.contains(creditor); }
   void note_published(uint64_t sequence);
 
  private:
@@ -108,7 +110,7 @@ class Ledger : public std::enable_shared_from_this<Ledger> {
   rt::List<Claim, Claim> claims_;      // by sequence
   std::map<uint64_t, size_t> counts_;  // of those, by sequence
   std::map<Receiver, WrittenOff> written_off_;
-  std::set<ReliableGroup> groups_;
+  std::set<Creditor> creditors_;
   std::vector<uint64_t> settled_;
   uint64_t dropped_ = 0;
 };

@@ -53,7 +53,7 @@ class LedgerTest : public testing::Test {
                       .ledger = host.ledger,
                       .may_repeat = may_repeat};
       if (host.router.try_publish(one, now_).value_or(false)) continue;
-      ASSERT_TRUE(std::exchange(host.ledger->has_new_group, false));
+      ASSERT_TRUE(std::exchange(host.ledger->has_new_creditor, false));
       ASSERT_TRUE(host.router.try_publish(one, now_).value());
     }
   }
@@ -154,14 +154,31 @@ TEST_F(LedgerTest, AGroupWithoutMembersIsAwaitedByTheNextHost) {
   EXPECT_EQ(handle(2), "1* 2* 3* ");
 }
 
+TEST_F(LedgerTest, AReliableSubscriberThatTheMeshHasForgottenLosesNothing) {
+  subscribe(1, DeliveryClass::reliable);
+  Host& old = start();
+  publish(old, {1});
+  const auto offers = std::exchange(peer_.record.offers, {});
+  Host& next = move_from(old);
+  publish(next, {1, 2});
+  Host& last = move_from(next);
+  publish(last, {1, 2, 3});
+  EXPECT_EQ(last.ledger->take_settled(), Numbers());
+  peer_.record.offers = offers;
+  last.router.update({peer_, {}, {}}, now_);
+  publish(last, {4});
+  exchange(last);
+  EXPECT_EQ(handle(1), "1 2 3 4 ");
+}
+
 TEST_F(LedgerTest, AGroupThatStaysEmptyIsGivenUpAndCounted) {
-  Host& host = start({.groups = {{"g", ">"}}});
+  Host& host = start({.creditors = {{"g", ">"}}});
   publish(host, {1, 2});
   EXPECT_EQ(host.ledger->take_settled(), Numbers());
   host.router.expire(now_ + kFailedWindowTime);
   EXPECT_EQ(host.ledger->take_settled(), Numbers({1, 2}));
   EXPECT_EQ(host.ledger->take_dropped(), 2U);
-  EXPECT_TRUE(host.ledger->debts().groups.empty());
+  EXPECT_TRUE(host.ledger->debts().creditors.empty());
 }
 
 TEST_F(LedgerTest, AfterACrashOnlyPossibleRepeatsAreMarked) {

@@ -159,7 +159,7 @@ module::Ordered<> Publisher::flush(Flush level) {
 
 rt::Task<Result<std::shared_ptr<Ledger>>> Publisher::open_ledger(rt::Cx& cx, Debts inherited) {
   // Only a publisher knows which of those subscribers still exist.
-  if (!inherited.owed.empty() || !inherited.groups.empty()) {
+  if (!inherited.owed.empty() || !inherited.creditors.empty()) {
     module::Ordered<> announced = enqueue(std::make_unique<Request>());
     ASPEN_CO_CHECK(co_await announced(cx));
     schedule();

@@ -88,6 +88,7 @@ void Router::rebalance(TimeNs now) {
   for (auto& [id, one] : producers_) {
     if (one.selective()) admit(one, now);
   }
+  settle_unknown(now);
   move_untold(now);
   redeliver(now);
 }
@@ -95,7 +96,8 @@ void Router::rebalance(TimeNs now) {
 void Router::expire(TimeNs now) {
   rebalance(now);
   expire_orphans(now);
-  expiring_ = !feeds_.orphans.empty() || !feeds_.vacancies.empty();
+  settle_unknown(now);
+  expiring_ = !unknown_.empty() || !feeds_.orphans.empty() || !feeds_.vacancies.empty();
   std::set<std::pair<TimeNs, NodeId>> failed;
   for (auto& [node, outbox] : outboxes_) {
     expiring_ |= outbox.expire(now);

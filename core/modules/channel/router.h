@@ -82,10 +82,10 @@ class Router {
   Result<Producer*> producer(uint64_t id);
   std::vector<ConsumerInfo> consumers(const Producer& producer, TimeNs now);
 
-  // For ledgers. A group is known while it has a member, or messages wait for its next one.
+  // For ledgers. A creditor is known while it has a feed, or messages wait for one.
   const Feed* find(const Receiver& receiver);
-  bool knows(const ReliableGroup& group) const;
-  void expect(const ReliableGroup& group);
+  bool knows(const Creditor& creditor);
+  void expect(const Creditor& creditor);
   void note_recall() { feeds_.changed = has_recalled_ = true; }
 
   // The nodes whose outbox was filled, changed or removed since the last call.
@@ -102,6 +102,14 @@ class Router {
     std::map<std::string_view, std::vector<Feed*>> groups;
     std::vector<std::pair<Feed*, Outcome>> refused;
     Vacancies::Groups vacant;
+  };
+
+  // A reliable subscription that a daemon has stored, on a node that the mesh does not show.
+  struct Unknown {
+    std::string pattern;
+    TimeNs since = kNever;
+    std::vector<SharedPayload> outputs = {};
+    size_t bytes = 0;
   };
 
   // The feeds that match a channel. `producer` may be null.
@@ -126,6 +134,10 @@ class Router {
 
   // router_outputs.cc
   Result<bool> try_output(Publication& publication, const Policy& policy, TimeNs now);
+  void note_creditors(Ledger& ledger, const Audience& all) const;
+  void keep_for_unknown(const Receiver& receiver, SharedPayload output);
+  // Passes on what was kept for those that have returned, and gives up others at their limits.
+  void settle_unknown(TimeNs now);
   void pay_debts(Ledger& ledger, const SharedPayload& output, TimeNs now);
 
   // router_producers.cc
@@ -138,6 +150,7 @@ class Router {
   Feeds feeds_;
   std::map<NodeId, Outbox> outboxes_;
   std::map<uint64_t, Producer> producers_;
+  std::map<Receiver, Unknown> unknown_;
   std::set<NodeId> changed_;
   module::CounterByName sent_;
   uint64_t sequence_ = 0;

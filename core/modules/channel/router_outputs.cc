@@ -11,17 +11,63 @@ const Feed* Router::find(const Receiver& receiver) {
   return found == outbox->feeds().end() ? nullptr : &found->second;
 }
 
-bool Router::knows(const ReliableGroup& group) const {
+bool Router::knows(const Creditor& creditor) {
+  if (creditor.group.empty()) return find(creditor.single) != nullptr || unknown_.contains(creditor.single);
   std::vector<Feed*> matching;
-  feeds_.routes.match(group.pattern, matching);
-  return feeds_.vacancies.match(group.pattern).contains(group.name) ||
-         std::ranges::any_of(matching, [&](const Feed* feed) { return feed->terms.group == group.name; });
+  feeds_.routes.match(creditor.pattern, matching);
+  return feeds_.vacancies.match(creditor.pattern).contains(creditor.group) ||
+         std::ranges::any_of(matching, [&](const Feed* feed) { return feed->terms.group == creditor.group; });
 }
 
-void Router::expect(const ReliableGroup& group) {
-  if (!feeds_.keeps_vacancies || knows(group) || ASPEN_MUTANT("output-group-is-forgotten")) return;
-  feeds_.vacancies.on_left(group.name, group.pattern);
+void Router::expect(const Creditor& creditor) {
+  if (knows(creditor) || ASPEN_MUTANT("output-group-is-forgotten")) return;
+  if (creditor.group.empty()) {
+    unknown_.try_emplace(creditor.single, creditor.pattern);
+  } else if (feeds_.keeps_vacancies) {
+    feeds_.vacancies.on_left(creditor.group, creditor.pattern);
+  }
   feeds_.changed = true;
+}
+
+void Router::note_creditors(Ledger& ledger, const Audience& all) const {
+  for (const Feed* feed : all.singles) {
+    if (feed->reliable) ledger.note_creditor({"", feed->pattern, feed->outbox.receiver(*feed)});
+  }
+  for (const auto& [group, members] : all.groups) {
+    for (const Feed* member : members) {
+      if (member->terms.redelivers()) ledger.note_creditor({member->terms.group, member->pattern});
+    }
+  }
+  for (const auto& [name, until] : all.vacant) {
+    const std::string group(name);
+    for (std::string& pattern : feeds_.vacancies.patterns(group))
+      ledger.note_creditor({group, std::move(pattern)});
+  }
+}
+
+void Router::keep_for_unknown(const Receiver& receiver, SharedPayload output) {
+  Unknown& kept = unknown_.at(receiver);
+  output->claim->awaited = receiver;
+  kept.bytes += output->cost();
+  kept.outputs.push_back(std::move(output));
+  feeds_.changed |= kept.bytes > kUnknownBytesMax;
+}
+
+// It has usually ended, so it must not fill a daemon's outbox.
+void Router::settle_unknown(TimeNs now) {
+  for (auto it = unknown_.begin(); it != unknown_.end();) {
+    auto& [receiver, kept] = *it;
+    kept.since = std::min(kept.since, now);
+    const Feed* returned = find(receiver);
+    for (size_t i = 0; returned != nullptr && i < kept.outputs.size(); ++i) {
+      const Audience all = audience(std::string(kept.outputs[i]->channel), nullptr);
+      const auto feed = std::ranges::find(all.singles, returned);
+      if (feed != all.singles.end()) replay(**feed, kept.outputs[i], MessageKind::live, now);
+    }
+    const bool waits = find(receiver.node) == nullptr && now - kept.since < kFailedWindowTime &&
+                       kept.bytes <= kUnknownBytesMax;
+    it = waits ? std::next(it) : unknown_.erase(it);
+  }
 }
 
 Result<bool> Router::try_output(Publication& publication, const Policy& policy, TimeNs now) {
@@ -35,17 +81,8 @@ Result<bool> Router::try_output(Publication& publication, const Policy& policy, 
   }
   rebalance(now);
   const Audience all = audience(publication.channel, nullptr);
-  for (const auto& [group, members] : all.groups) {
-    for (const Feed* member : members) {
-      if (member->terms.redelivers()) ledger.note_group({member->terms.group, member->pattern});
-    }
-  }
-  for (const auto& [name, until] : all.vacant) {
-    const std::string group(name);
-    for (std::string& pattern : feeds_.vacancies.patterns(group))
-      ledger.note_group({group, std::move(pattern)});
-  }
-  if (ledger.has_new_group) return fail(Code::UNAVAILABLE, "the daemon has yet to store a queue group");
+  note_creditors(ledger, all);
+  if (ledger.has_new_creditor) return fail(Code::UNAVAILABLE, "the daemon has yet to store a subscriber");
   if (must_wait(all, policy, false, now)) return false;
   const SharedPayload output = number(publication, nullptr).front();
   const MessageKind kind = publication.may_repeat ? MessageKind::repeated : MessageKind::live;
@@ -56,6 +93,10 @@ Result<bool> Router::try_output(Publication& publication, const Policy& policy, 
   };
   for (Feed* feed : all.singles) push(*feed);
   for (const auto& [group, members] : all.groups) push(take_turn(members, now));
+  for (const auto& [receiver, kept] : unknown_) {
+    if (matches(kept.pattern, publication.channel) && ledger.has_creditor({"", kept.pattern, receiver}))
+      keep_for_unknown(receiver, ledger.claim(output, "", kind));
+  }
   for (const auto& vacant : all.vacant) {
     const SharedPayload own = ledger.claim(output, vacant.first, kind);
     feeds_.vacancies.keep({vacant}, {&own, 1});
@@ -70,6 +111,12 @@ void Router::pay_debts(Ledger& ledger, const SharedPayload& output, TimeNs now) 
   Audience all = audience(std::string(output->channel), nullptr);
   for (const auto& [group, members] : all.groups) std::ranges::copy(members, std::back_inserter(all.singles));
   for (const Debt* debt : ledger.debts_of(output->extras->stamp->sequence)) {
+    if (unknown_.contains(debt->to)) {
+      keep_for_unknown(
+          debt->to,
+          ledger.claim(output, "", debt->may_repeat ? MessageKind::repeated : MessageKind::resumed));
+      continue;
+    }
     const auto feed = std::ranges::find(all.singles, find(debt->to));
     if (feed == all.singles.end() && debt->group.empty()) continue;
     const SharedPayload own =

@@ -125,7 +125,7 @@ rt::Task<Result<>> Deliveries::publish(rt::Cx& cx) {
         ledger_, stamped(output, sealed.empty() ? output.cause : sealed[i]));
     const Result<> sent = co_await queued(cx);
     collect();
-    if (std::exchange(ledger_->has_new_group, false)) co_return co_await store_progress(cx);
+    if (std::exchange(ledger_->has_new_creditor, false)) co_return co_await store_progress(cx);
     if (!sent && is_refusal_of_output(sent.error()))
       co_return co_await keep(cx, "", std::vector(1, sent.error()));
     ASPEN_CO_CHECK(sent);

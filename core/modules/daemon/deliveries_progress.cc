@@ -55,7 +55,7 @@ void Deliveries::write_to(Record& record) {
   const Progress current = progress();
   record.delivered = core_.outputs.delivered();
   const channel::Debts& debts = current.debts;
-  if (debts.published != 0 || !debts.owed.empty() || !debts.groups.empty() || stage_ > Stage::open)
+  if (debts.published != 0 || !debts.owed.empty() || !debts.creditors.empty() || stage_ > Stage::open)
     record.progress = codec::encode(current);
 }
 
