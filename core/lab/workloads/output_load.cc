@@ -108,7 +108,9 @@ rt::Task<Result<>> OutputLoad::host(rt::Cx& cx, Visit at, Program& program) {
         if (!answer) continue;
         if (work.kind == daemon::WorkKind::process) {
           daemons.emit(registration, work.id, daemon::EffectKind::publish,
-                       fmt::format("room/{}/{}", work.name, count % 2), *answer, 0, 0);
+                       fmt::format("{}/{}/{}", std::ranges::count(kRooms, work.name) > 0 ? "room" : "side",
+                                   work.name, count % 2),
+                       *answer, 0, 0);
         }
         if (work.kind == daemon::WorkKind::process && work.name == kRooms[2] && count == kLastBid)
           daemons.emit(registration, work.id, daemon::EffectKind::exit, "", "", 0, 0);
@@ -243,14 +245,14 @@ rt::Task<Result<>> OutputLoad::act(rt::Cx& cx, Visit at) {
   co_return Result<>();
 }
 
-// Two new rooms share a host, and the subscriber of one never reads.
+// Two new rooms share a host, but no subscriber. That of the first never reads.
 rt::Task<Result<>> OutputLoad::check_isolation(rt::Cx& cx, Visit at) {
   auto& daemons = at.engine->modules().get<daemon::Daemons>();
   auto& channels = at.engine->modules().get<channel::Channels>();
   const channel::SubscribeOptions narrow{.delivery = channel::DeliveryClass::reliable, .queue_messages = 1};
   uint64_t reading = 0;
   for (const std::string room : {"stuck", "free"}) {
-    ASPEN_CO_TRY(reading, co_await channels.subscribe_with(cx, "room/" + room + "/*", narrow));
+    ASPEN_CO_TRY(reading, co_await channels.subscribe_with(cx, "side/" + room + "/*", narrow));
     ASPEN_CO_CHECK(co_await daemons.spawn(cx, kRoomKind, room, machine(0).engine()->id()));
     for (int i = 0; i < 3; ++i) ASPEN_CO_CHECK(co_await bid(cx, at, room));
   }

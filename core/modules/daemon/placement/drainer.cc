@@ -230,8 +230,8 @@ rt::Task<Result<>> Drainer::wait_for_kind(rt::Cx& cx, const std::string& kind) {
     TimeNs until = has_crashed(kind) ? progress_at_ + kHandOverStallTime : 0;
     for (const auto& [name, instance] : host_.instances()) {
       if (instance->kind() != kind || instance->following()) continue;
-      // One that is idle may be waiting for its turn.
-      const bool may_wait = instance->busy_since() == kNever || instance->parked() ||
+      // One that is idle may be waiting for its turn, and one that exits for the store.
+      const bool may_wait = instance->busy_since() == kNever || instance->parked() || instance->leaving() ||
                             instance->stage() != Instance::Stage::running;
       until = std::max({until, instance->patience(), may_wait ? progress_at_ + kHandOverStallTime : 0});
       if (until > cx.now()) break;
