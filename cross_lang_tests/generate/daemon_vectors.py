@@ -210,7 +210,7 @@ def daemon() -> Row:
     debt |= {"runs": [{"gap": 7, "length": 1}, {"gap": 1, "length": 1}], "missed": {"count": 2, "through": 5}}
     rows["progress"] = {"message": 17, "epoch": 2, "is_exact": True, "doubtful": 0}
     rows["progress"] |= {"outbox": Some({"id": RECORD["checkpoint"], "exits": 1}), "published": 9, "owed": [debt]}
-    rows["progress"]["creditors"] = [{"group": "", "pattern": "totals", "single": debt["to"]}]
+    rows["progress"]["creditors"] = [{"group": "", "pattern": "totals", "single": debt["to"], "reliable": True}]
     rows["pin"] = {"message": 18, "host": NODE}
     actors: dict[str, Row] = {
         "actor": ACTOR,

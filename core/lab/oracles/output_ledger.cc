@@ -52,7 +52,7 @@ void OutputLedger::check(const Counts& last) {
   for (const Account& account : accounts_) {
     if (!is_audited(account)) continue;
     uint64_t lost = 0;
-    uint64_t unaudited = 0;
+    uint64_t unaudited = exited.empty() || account.got.contains(exited) ? 0 : last.at(exited);
     std::string examples;
     for (const auto& [daemon, got] : account.got) {
       unaudited += (got.begin()->first / account.stride) - 1;

@@ -46,18 +46,20 @@ struct Debt {
   }
 };
 
-// A reliable queue group or subscription that gets a daemon's outputs. The mesh does not show a group while
+// A subscription or reliable queue group that gets a daemon's outputs. The mesh does not show a group while
 // its members restart. It forgets a paused subscriber if all nodes that knew it restart.
 struct Creditor {
   std::string group;  // or empty
   std::string pattern;
   Receiver single = {};
+  bool reliable = true;  // otherwise its outputs are only counted meanwhile
 
   auto operator<=>(const Creditor&) const = default;
   static void fields(auto& self, auto& field) {
     field("group", self.group, {.max = module::kNameBytesMax, .text = true});
     field("pattern", self.pattern, {.max = module::kNameBytesMax, .text = true});
     field("single", self.single);
+    field("reliable", self.reliable);
   }
 };
 

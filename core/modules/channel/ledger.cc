@@ -130,8 +130,9 @@ SharedPayload Ledger::claim(const SharedPayload& output, std::string_view group,
 }
 
 void Ledger::note_creditor(Creditor creditor) {
-  if (is_stored_ && creditors_.size() < kCreditorsMax / (creditor.group.empty() ? 2 : 1))
-    has_new_creditor |= creditors_.insert(std::move(creditor)).second;
+  const bool reliable = creditor.reliable;
+  if (is_stored_ && creditors_.size() < kCreditorsMax / (reliable ? 1 : 2))
+    has_new_creditor |= creditors_.insert(std::move(creditor)).second && reliable;
 }
 
 void Ledger::note_published(uint64_t sequence) {
@@ -169,7 +170,7 @@ Debts Ledger::debts() {
   DebtList list;
   for (auto it = written_off_.begin(); it != written_off_.end();) {
     const Feed* feed = router_.find(it->first);
-    Missed missed = feed != nullptr ? it->second.earlier : Missed();
+    Missed missed = router_.knows({"", "", it->first}) ? it->second.earlier : Missed();
     if (feed != nullptr && feed->acknowledged < it->second.position) missed.add(it->second.here);
     if (missed.count > 0) list.of(it->first, "").missed = missed;
     it = missed.count > 0 ? std::next(it) : written_off_.erase(it);

@@ -61,8 +61,8 @@ class Ledger : public std::enable_shared_from_this<Ledger> {
   std::function<void()> on_change;
   // While set, publishing fails with UNAVAILABLE, so that debts() stays complete.
   bool paused = false;
-  // Set, with the same effect, when an output is the first for a Creditor. Store debts() and clear it.
-  // Otherwise a crash could leave the next host unaware of that one.
+  // Set, with the same effect, when an output is the first for a reliable Creditor. Store debts() and clear
+  // it. Otherwise a crash could leave the next host unaware of that one.
   bool has_new_creditor = false;
 
   bool is_stored() const { return is_stored_; }
@@ -86,6 +86,7 @@ class Ledger : public std::enable_shared_from_this<Ledger> {
   SharedPayload claim(const SharedPayload& output, std::string_view group, MessageKind kind);
   void note_creditor(Creditor creditor);
   bool has_creditor(const Creditor& creditor) const { return creditors_.contains(creditor); }
+  void note_missed(const Receiver& by, uint64_t sequence) { written_off_[by].earlier.add({1, sequence}); }
   void note_published(uint64_t sequence);
 
  private:

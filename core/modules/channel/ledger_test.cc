@@ -154,7 +154,8 @@ TEST_F(LedgerTest, AGroupWithoutMembersIsAwaitedByTheNextHost) {
   EXPECT_EQ(handle(2), "1* 2* 3* ");
 }
 
-TEST_F(LedgerTest, AReliableSubscriberThatTheMeshHasForgottenLosesNothing) {
+TEST_F(LedgerTest, ASubscriberThatTheMeshHasForgottenGetsOrCountsEachOutput) {
+  subscribe(2, DeliveryClass::ordered);
   subscribe(1, DeliveryClass::reliable);
   Host& old = start();
   publish(old, {1});
@@ -168,6 +169,7 @@ TEST_F(LedgerTest, AReliableSubscriberThatTheMeshHasForgottenLosesNothing) {
   last.router.update({peer_, {}, {}}, now_);
   publish(last, {4});
   exchange(last);
+  EXPECT_EQ(handle(2), "(3 missed) 4 ");
   EXPECT_EQ(handle(1), "1 2 3 4 ");
 }
 

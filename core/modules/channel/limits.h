@@ -98,7 +98,7 @@ inline constexpr size_t kRecentOutputsMax = 65'536;  // and a member of a queue 
 // Of one daemon's Debts. Beyond the first two, its next host repeats more.
 inline constexpr size_t kDebtsMax = 8192;
 inline constexpr size_t kOwedRunsMax = 65'536;
-inline constexpr size_t kCreditorsMax = 512;          // half are reserved for queue groups
+inline constexpr size_t kCreditorsMax = 512;          // half are reserved for reliable ones
 inline constexpr size_t kUnknownBytesMax = 4u << 20;  // kept for a subscription that the mesh does not show
 
 }  // namespace aspen::channel

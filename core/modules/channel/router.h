@@ -104,7 +104,7 @@ class Router {
     Vacancies::Groups vacant;
   };
 
-  // A reliable subscription that a daemon has stored, on a node that the mesh does not show.
+  // A subscription that a daemon has stored, on a node that the mesh does not show.
   struct Unknown {
     std::string pattern;
     TimeNs since = kNever;

@@ -31,7 +31,8 @@ void Router::expect(const Creditor& creditor) {
 
 void Router::note_creditors(Ledger& ledger, const Audience& all) const {
   for (const Feed* feed : all.singles) {
-    if (feed->reliable) ledger.note_creditor({"", feed->pattern, feed->outbox.receiver(*feed)});
+    if (!feed->terms.keeper)
+      ledger.note_creditor({"", feed->pattern, feed->outbox.receiver(*feed), feed->reliable});
   }
   for (const auto& [group, members] : all.groups) {
     for (const Feed* member : members) {
@@ -94,8 +95,12 @@ Result<bool> Router::try_output(Publication& publication, const Policy& policy, 
   for (Feed* feed : all.singles) push(*feed);
   for (const auto& [group, members] : all.groups) push(take_turn(members, now));
   for (const auto& [receiver, kept] : unknown_) {
-    if (matches(kept.pattern, publication.channel) && ledger.has_creditor({"", kept.pattern, receiver}))
+    if (!matches(kept.pattern, publication.channel)) continue;
+    if (ledger.has_creditor({"", kept.pattern, receiver, true})) {
       keep_for_unknown(receiver, ledger.claim(output, "", kind));
+    } else if (ledger.has_creditor({"", kept.pattern, receiver, false})) {
+      ledger.note_missed(receiver, sequence);
+    }
   }
   for (const auto& vacant : all.vacant) {
     const SharedPayload own = ledger.claim(output, vacant.first, kind);
