@@ -54,6 +54,7 @@ LARGE = {
 # Likewise for tables, of which the check runs so many cases. The commit chooses them.
 TABLES = {
     "test_bursts": 6,
+    "test_damage": 8,
     "test_lasting_faults": 8,
     "test_random_backups": 2,
     "test_random_failures": 2,

@@ -1,0 +1,275 @@
+"""One row of damage: writes, damages a stopped member, and then reads, backs up, overwrites and adds a member.
+
+A wrong or short answer is an AssertionError in every row. Intact data that cannot be had is `Unreachable`, which is
+raised last, so a row that expects it has passed all other checks.
+"""
+
+import bisect
+import contextlib
+import json
+import re
+import subprocess
+import zlib
+from pathlib import Path
+
+import aspen
+from damage_rows import Damage, missing_from
+from damage_support import DAMAGE_WORDS, PREFIX, WAIT, Member, Model, Site, check_alone, verify, wait_for
+
+# Rounds, keys in each, and the bytes of most values and of every fifth. That is 2.5, 10 and 72 MiB.
+SHAPES = {"young": (3, 200, 500, 20_000), "aged": (3, 200, 500, 90_000), "large": (5, 1000, 15_000, 15_000)}
+BATCH, LARGE_BYTES = 20, 90_000
+FULL_TABLE_BYTES, TABLE_MAGIC = 30 << 20, bytes.fromhex("f7cff485b741e288")  # the last bytes of a finished table
+KEYS_NEAR_BLOCK_MAX = 40  # a zeroed block of the disk spoils two blocks of a table
+SERVING_WAIT, BRIEF_WAIT = 15, 3  # for a damaged store that has to answer, and for one that may not
+
+
+class Unreachable(Exception):
+    pass
+
+
+def key(number: int) -> bytes:
+    return PREFIX + b"%04d" % number
+
+
+class Scenario:
+    def __init__(self, site: Site, damage: Damage) -> None:
+        self.site, self.damage = site, damage
+        self.model = Model(damage.store, str(damage))
+        self.members = site.found(damage.members, damage.store)
+        self.victim = self.members[0]
+        self.lost: set[bytes] = set()  # the keys whose values the damage has destroyed in the victim's state
+        self.is_harmful = True  # a manifest without its last records may only be an older state
+        self.backups = 0
+
+    def run(self) -> None:
+        self.fill()
+        self.victim.stop()
+        self.inflict()
+        if self.damage.is_mended:
+            self.expect_mending()
+        elif self.damage.members == 2:
+            self.expect_survivor()
+        else:
+            self.expect_partial_loss()
+
+    def connect(self) -> aspen.Node:
+        return aspen.connect(self.site.ticket, timeout=WAIT)
+
+    def fill(self) -> None:
+        """Writes keys in order. The last writes replace earlier ones, so that an older state is a wrong one."""
+        rounds, count, small_bytes, large_bytes = SHAPES[self.damage.age]
+        for first in range(0, rounds * count, count):
+            with self.connect() as node:
+                for start in range(first, first + count, BATCH):
+                    sizes = {key(n): small_bytes if n % 5 else large_bytes for n in range(start, start + BATCH)}
+                    self.model.write(node, sizes)
+            if self.damage.file == "table":  # each stop writes tables, which the store merges
+                self.site.wait_until_healthy()
+                self.victim.stop()
+                self.victim.start()
+        with self.connect() as node:
+            for number, size in (5, large_bytes), (6, small_bytes), (10, None), (11, None):
+                self.model.write(node, {key(number): size})
+        self.site.wait_until_healthy()
+        if self.damage.age == "large":
+            wait_for("a merge that writes two tables", self.first_key_of_second_table)
+
+    def first_key_of_second_table(self) -> bytes | None:
+        """Some versions of RocksDB lose an error when a range passes from one table of a level to the next."""
+        values = list(self.model.values().items())[BATCH:]  # the first keys were written again
+        with contextlib.suppress(FileNotFoundError):
+            for path in self.victim.directory.glob("state/*.sst"):
+                content = path.read_bytes()
+                if len(content) > FULL_TABLE_BYTES and content.endswith(TABLE_MAGIC) and values[0][1] in content:
+                    return values[bisect.bisect(values, False, key=lambda item: item[1] not in content)][0]
+        return None
+
+    def inflict(self) -> None:
+        values, is_large = self.model.values(), self.damage.age == "large"
+        target = key({"table": 301, "journal": 5}.get(self.damage.file, 300))
+        if is_large:
+            target = self.first_key_of_second_table() or target
+        path = self.damage.apply(self.victim.directory, values[target])
+        if self.damage.file in ("table", "values") and not self.damage.is_mended and not is_large:
+            self.lost = missing_from(path.parent, values)
+        self.is_harmful = bool(self.victim.problems())
+        assert self.is_harmful or self.damage.file == "manifest", f"aspen verify misses the damage to {path}"
+
+    def expect_mending(self) -> None:
+        repairs = self.damage.file == "journal" or (self.damage.members > 1 and not self.damage.defaults)
+        if self.damage.file == "journal":
+            self.expect_refusal()
+        self.victim.start(*(["--repair", "--join", self.site.ticket] if repairs else []))
+        if self.damage.members > 1 and self.draws("lead", 2):
+            self.offer_leadership()
+        self.probe(WAIT)
+        newcomer = self.invite()
+        if self.is_harmful:
+            wait_for("the log to name the damage", lambda: re.search(DAMAGE_WORDS, self.victim.said()))
+        assert newcomer.becomes_ready(), "the new member does not join"
+        self.site.wait_until_healthy()
+        with self.connect() as node:
+            assert not (errors := self.model.get_all(node, timeout=WAIT)), f"after the mending: {summary(errors)}"
+            self.model.write(node, {key(300): LARGE_BYTES, key(301): None, key(305): None})
+        self.expect_whole(newcomer)
+
+    def expect_survivor(self) -> None:
+        """One of two members cannot be repaired, because the other has no quorum. That one still has everything."""
+        self.expect_refusal()
+        with self.connect() as node:
+            self.model.check_range(node, timeout=1)
+            self.model.check_whole(node, stale=True)
+        assert self.finish_backup(*self.begin_backup("--stale")) == set(), "the survivor's backup is not complete"
+
+    def expect_partial_loss(self) -> None:
+        if self.damage.file == "journal":
+            self.expect_refusal()
+            raise Unreachable("the member does not start")
+        if not self.victim.spawn().becomes_ready():
+            assert "CORRUPT" in self.victim.said(), "the member does not say why it cannot start"
+            assert not self.spoils_one_block(), "the member does not start, although its own records are intact"
+            raise Unreachable("the member does not start")
+        must_serve = self.damage.file == "values" or self.spoils_one_block()
+        errors, lists_keys, omitted = self.probe(SERVING_WAIT if must_serve else BRIEF_WAIT)
+        assert self.victim.running(), "the member has stopped"
+        newcomer = self.invite()
+        if self.spoils_one_block():
+            assert 0 < len(errors) <= KEYS_NEAR_BLOCK_MAX, summary(errors)
+            assert omitted is not None, "a stale backup fails"
+            assert omitted <= errors.keys(), f"the backup omits the readable keys {sorted(omitted - errors.keys())}"
+        if errors.keys() - self.lost or not lists_keys or omitted is None:
+            self.expect_no_spread(newcomer)
+            facts = f"{len(self.lost)} values are lost; keys are listed: {lists_keys}; backed up: {omitted is not None}"
+            raise Unreachable(f"{facts}; {summary(errors)}")
+        assert omitted <= self.lost, f"the backup omits the intact keys {omitted - self.lost}"
+        if self.damage.age != "young":  # the journal may have given the values back
+            assert errors.keys() == self.lost == omitted, f"{self.lost} are lost, but {summary(errors)}"
+            self.expect_report(errors)
+        with self.connect() as node:
+            for index, one in enumerate(sorted(self.lost)):
+                self.model.write(node, {one: None if (index + self.draws("delete", 2)) % 2 else LARGE_BYTES})
+        assert newcomer.becomes_ready(), "the new member does not join after the lost keys were replaced"
+        self.expect_whole(newcomer)
+
+    def spoils_one_block(self) -> bool:
+        return self.damage.file == "table" and self.damage.way in ("bit", "block")
+
+    def expect_refusal(self) -> None:
+        if self.victim.spawn().becomes_ready():
+            self.victim.process.wait(WAIT)
+        assert self.victim.process.returncode == 1 and "CORRUPT" in self.victim.said(), "it does not stop with CORRUPT"
+
+    def expect_report(self, errors: dict[bytes, aspen.AspenError]) -> None:
+        for one, error in errors.items():
+            assert isinstance(error, aspen.Corrupt) and one.decode() in str(error), f"a get of {one!r}: {error}"
+        wait_for("`unhealthy`", lambda: self.site.run("health")[1].startswith("unhealthy"))
+        wait_for("the log to name a lost key", lambda: any(one.decode() in self.victim.said() for one in errors))
+
+    def expect_no_spread(self, newcomer: Member) -> None:
+        """A member that joins a damaged one gets everything or nothing."""
+        if newcomer.becomes_ready(BRIEF_WAIT):
+            self.offer_leadership(newcomer)
+            with self.connect() as node:
+                self.model.check_range(node, timeout=BRIEF_WAIT)
+
+    def expect_whole(self, newcomer: Member) -> None:
+        if self.damage.store:
+            self.site.wait_until_healthy()
+            with self.connect() as node:
+                node.set_store_replicas(self.damage.store, self.damage.members + 1, timeout=WAIT)
+            wait_for("the new replica", lambda: newcomer.id in self.placement().get("nodes", ()))
+        self.site.wait_until_healthy()
+        assert self.finish_backup(*self.begin_backup()) == set(), "the backup of a healthy cluster fails"
+        newcomer.stop()
+        self.victim.stop()
+        for member in self.members[1:]:
+            member.kill()
+        for member in self.victim, newcomer:
+            check_alone(member, self.model)
+
+    def draws(self, what: str, one_in: int) -> bool:
+        """A choice that is fixed for each row."""
+        return zlib.crc32(f"{self.damage} {what}".encode()) // 7 % one_in == 0
+
+    def placement(self) -> dict[str, list[str]]:
+        status, output = self.site.run("store", "list", "-o", "json")
+        return dict(json.loads(output)["stores"][0]) if status == 0 else {}
+
+    def offer_leadership(self, member: Member | None = None) -> None:
+        """Reads go to the leader, so they may then meet the damage before the scrubber does. It may be refused."""
+        node_id, store = (member or self.victim).id, self.damage.store
+        command = ["store", "move", store, "--leader", node_id] if store else ["member", "lead", node_id]
+        self.site.run(*command, "--timeout", "2s")
+
+    def invite(self) -> Member:
+        """Starts a new member, and does not wait for it."""
+        newcomer = self.site.member("newcomer").spawn("--join", self.site.ticket, "--timeout", f"{5 * WAIT}s")
+        if self.damage.store and self.draws("early", 2):
+            self.site.run("store", "set", self.damage.store, "--replicas", self.damage.members + 1, "--timeout", "2s")
+        return newcomer
+
+    def probe(self, timeout: float) -> tuple[dict[bytes, aspen.AspenError], bool, set[bytes] | None]:
+        """Reads and backs up in every way.
+
+        Returns the errors of the gets, whether the keys can be listed, and what a stale backup omits.
+        """
+        plain, stale = self.begin_backup(), self.begin_backup("--stale")
+        with self.connect() as node:
+            self.model.check_range(node, timeout=timeout)
+            lists_keys = self.model.check_range(node, keys_only=True, timeout=timeout) is None
+            errors = self.model.get_all(node, timeout=timeout)
+            if lists_keys or len(errors) < len(self.model.allowed):
+                self.model.check_range(node, reverse=True, timeout=timeout)
+        assert not self.finish_backup(*plain), "a plain backup omits keys"
+        omitted = self.finish_backup(*stale)
+        if omitted is None and 0 < len(errors) < len(
+            self.model.allowed
+        ):  # it began before the member knew of the damage
+            omitted = self.finish_backup(*self.begin_backup("--stale"))
+        return errors, lists_keys, omitted
+
+    def begin_backup(self, *flags: str) -> tuple[subprocess.Popen[str], Path]:
+        self.backups += 1
+        folder = self.site.folder / f"backup{self.backups}{''.join(flags)}"
+        return self.site.begin("backup", folder, *flags, "-o", "json"), folder
+
+    def finish_backup(self, command: subprocess.Popen[str], folder: Path) -> set[bytes] | None:
+        """Checks the backup. Returns the keys that it omits, or None if it fails or omits the whole store."""
+        output = command.communicate(timeout=WAIT)[0]
+        if command.returncode != 0:
+            assert command.returncode == 1 and not (folder / "manifest.json").exists(), output
+            self.site.notes.append(f"{folder.name} has failed: {output.strip()}")
+            return None
+        assert not (problems := verify(folder)), f"{folder.name} is damaged: {problems}"
+        omissions = json.loads((folder / "manifest.json").read_text()).get("omitted", [])
+        self.site.notes.append(f"{folder.name} omits {omissions}")
+        assert "stale" in folder.name or not omissions, f"a plain backup omits {omissions}"
+        if any(one["name"] == self.damage.store for one in omissions):
+            return None
+        omitted = self.keys_named([one["name"] for one in omissions])
+        report = json.loads(next(line for line in output.splitlines() if line.startswith("{")))
+        saved = sum(one["keys"] for one in report["stores"]) if self.damage.store else report["keys"] - 1  # "expiring"
+        if omissions or self.draws(folder.name, 6):
+            restored = self.site.member(f"restored-{folder.name}").start("--restore-from", folder)
+            with aspen.connect(restored.ticket, timeout=WAIT) as node:
+                self.model.check_whole(node, omitted)
+            restored.kill()
+        assert saved == len(self.model.values()) - len(omitted), f"{folder.name} has {saved} keys; omitted: {omissions}"
+        return omitted
+
+    def keys_named(self, names: list[str]) -> set[bytes]:
+        """A name is a key, a range without its end, or in brackets something that is none of the model's keys."""
+        keys = {name.encode() for name in names if not name.startswith("(")}
+        for start, end in re.findall(r"\(keys from '(.*)' to (?:'(.*)'|the end)\)", "\n".join(names)):
+            keys |= {one for one in self.model.values() if start.encode() <= one < (end.encode() or b"\xff")}
+        return keys
+
+
+def summary(errors: dict[bytes, aspen.AspenError]) -> str:
+    return f"{len(errors)} gets fail" + "".join(f", first of {one!r}: {errors[one]}" for one in list(errors)[:1])
+
+
+def check_damage(folder: Path, damage: Damage) -> None:
+    with Site(folder, damage.defaults) as site:
+        Scenario(site, damage).run()
