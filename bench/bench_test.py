@@ -14,6 +14,7 @@ from measuring.namespaces import NO_NAMESPACE
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 PEERS = os.path.join(os.path.dirname(HERE), "build", "peers")
+DEMO_PYTHON = os.path.join(os.path.dirname(HERE), "build", "demo", "venv", "bin", "python")
 
 
 def run(command, statuses, *more):
@@ -160,6 +161,18 @@ class BenchTest(unittest.TestCase):
     def test_expiry(self):
         document = run("expiry", [0, 1], "--keys", "4000", "--ttl", "5")
         self.assertEqual([goal["ratio"] > 0 for goal in document["goals"]], [True])
+
+    @unittest.skipUnless(os.path.exists(DEMO_PYTHON), "no installed package here (make demo)")
+    def test_memory(self):
+        document = run("memory", [0, 1])
+        self.assertEqual([limit["value"] for limit in document["limits"] if limit["figure"] == "killed"], [0, 0])
+        for name, row in document["rows"].items():
+            self.assertGreater(row["aspen"]["memory_mib"], 0, name)
+            self.assertGreater(row["aspen"]["figures"]["B/get, all keys"], 0, name)
+
+    def test_memory_baseline(self):
+        document = run("memory", [0, 1], "--baseline", BUILD)
+        self.assertEqual([goal["ratio"] > 0 for goal in document["goals"]], [True] * 2)
 
     def test_slow_disk(self):
         (row,) = run("slow_disk", [0, 1], "--only", "hung syncs, follower")["rows"].values()
