@@ -19,7 +19,7 @@ COMMAND = os.environ.get("ASPEN_TEST_COMMAND", ASPEN)
 WAIT = 60
 NAMED = "shop"
 PREFIX = b"key/"
-DAMAGE_WORDS = r"CORRUPT|Corruption|\bdamaged?\b(?![-_/])"  # in a log, but not in a path
+DAMAGE_WORDS = r"CORRUPT|Corruption|is set aside|\bdamaged?\b(?![-_/])"  # in a log, but not in a path
 NOISE = "held the engine up|aspen: closing"
 MEMORY = "128MiB"  # the Raft log and a layer of the state then have 4 MiB each
 
