@@ -103,7 +103,7 @@ class Scenario:
         self.victim.start(*(["--repair", "--join", self.site.ticket] if repairs else []))
         if self.damage.members > 1 and self.draws("lead", 2):
             self.offer_leadership()
-        self.probe(WAIT)
+        self.probe(SERVING_WAIT)
         newcomer = self.invite()
         if self.is_harmful:
             wait_for("the log to name the damage", lambda: re.search(DAMAGE_WORDS, self.victim.said()))
