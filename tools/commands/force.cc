@@ -30,6 +30,7 @@ When signatures are required (`aspen operator require`):
 constexpr const char* kAcceptHelp =
     R"(A diverged daemon goes on with the state that the new code makes of its log, which may contradict
 replies that callers already have. To keep the old state, deploy the earlier code again instead.
+A daemon that waits for a `compatible` version may then be taken by any host of its kind.
 For a running daemon whose replay differed, this clears the notice. It is a forced action: see
 `aspen help force`.
 

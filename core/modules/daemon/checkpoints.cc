@@ -2,7 +2,9 @@
 
 #include "core/base/assert.h"
 #include "core/base/loss.h"
+#include "core/base/mutant.h"
 #include "core/module/disk.h"
+#include "core/modules/daemon/event_headers.h"
 #include "core/modules/daemon/host_limits.h"
 #include "core/modules/daemon/instance.h"
 
@@ -17,8 +19,8 @@ void Checkpoints::consider() {
 
 void Checkpoints::begin() {
   timer_.disarm();
-  saving_ =
-      std::make_unique<Saving>(Saving{{owner_.epoch, ++count_, core_.begin_checkpoint(probes_snapshot_)}});
+  saving_ = std::make_unique<Saving>(Saving{{owner_.epoch, ++count_}});
+  core_.begin_checkpoint(probes_snapshot_);
   if (probes_snapshot_) launch("daemon probe", [this](rt::Cx& cx) { return probe_snapshot(cx); });
   launch("daemon checkpoint", [this](rt::Cx& cx) { return write_checkpoint(cx); });
   advance();
@@ -49,7 +51,8 @@ void Checkpoints::submit_snapshot(Work item) {
       saving_->outcome = std::unexpected(instance_.raised(Callback::snapshot, last.error()));
     Checkpoint checkpoint = core_.finish_snapshot(now());
     saving_->outlived = std::move(checkpoint.outlived);
-    ASPEN_ASSERT(checkpoint.position == saving_->id.position);
+    saving_->id.position = checkpoint.position;
+    if (core_.is_cut() && core_.gate() == checkpoint.position) saving_->unlogged = core_.unlogged_rest();
     saving_->id.state_bytes = saving_->chunks.added();
     saving_->chunks.add(codec::encode(checkpoint));
     saving_->id.bytes = saving_->chunks.added();
@@ -105,6 +108,7 @@ rt::Task<Result<>> Checkpoints::write_checkpoint(rt::Cx& cx) {
       co_await until(cx, [&] { return !probes_snapshot_ && !quarantine_.has_failed(saving.id.position); }));
   if (saving.outcome) {
     saving.outcome = co_await save_outlived(cx);
+    if (saving.outcome && core_.was_ever_cut()) saving.outcome = co_await log_rest(cx);
     if (!saving.outcome && saving.outcome.error().code != Code::QUOTA_EXCEEDED) co_return saving.outcome;
   }
   if (saving.outcome) {
@@ -132,6 +136,20 @@ rt::Task<Result<>> Checkpoints::write_checkpoint(rt::Cx& cx) {
   core_.rest_until(cx.after((4 * (cx.now() - began)) + (saving.outcome ? 0 : kCheckpointWorkTime)));
   saving_.reset();
   advance();
+  co_return Result<>();
+}
+
+// The next host reads the log from the checkpoint's position on.
+rt::Task<Result<>> Checkpoints::log_rest(rt::Cx& cx) {
+  if (!ASPEN_MUTANT("daemon-cut-hides-a-row"))
+    ASPEN_CO_CHECK(co_await storage_.split_log(cx, owner_, saving_->id.position + 1));
+  for (Batch& batch : saving_->unlogged) {
+    Result<> written = co_await storage_.append(cx, owner_, batch, {});
+    if (!written && written.error().code == Code::UNSUPPORTED && drop_headers(batch))
+      written = co_await storage_.append(cx, owner_, batch, {});
+    ASPEN_CO_CHECK(written);
+    core_.note_logged(batch);
+  }
   co_return Result<>();
 }
 

@@ -37,6 +37,7 @@ class Checkpoints : InstancePart {
     bool answered = false;
     std::string refusal = {};
     std::vector<Mark> outlived = {};
+    std::vector<Batch> unlogged = {};  // what a cut leaves to the next host
   };
 
   void begin();
@@ -44,6 +45,7 @@ class Checkpoints : InstancePart {
   void add_state(Bytes part);
   rt::Task<Result<Bytes>> write_state(rt::Cx& cx, Bytes part);
   rt::Task<Result<>> write_checkpoint(rt::Cx& cx);
+  rt::Task<Result<>> log_rest(rt::Cx& cx);
   // checkpoints_sources.cc: the marks of sending daemons that the table has evicted.
   rt::Task<Result<>> save_outlived(rt::Cx& cx);
   rt::Task<Result<>> release_outlived(rt::Cx& cx);

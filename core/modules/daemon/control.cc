@@ -335,7 +335,9 @@ rt::Task<Result<Stored>> Control::locate(rt::Cx& cx) {
     // Hosts have had the time to try it again.
     if (stored.record.failure && cx.now() - began >= kRestartDelayMin / 2 && phase_of(stored) == "diverged")
       co_return overall<Stored>(std::unexpected(*failure_of(stored.record)));
-    ASPEN_CO_CHECK(co_await back_off(cx, why_unhosted(stored)));
+    const std::string conflict =
+        (co_await services_.placer->version_conflict(cx, name_, stored.record)).value_or("");
+    ASPEN_CO_CHECK(co_await back_off(cx, conflict.empty() ? why_unhosted(stored) : conflict));
   }
 }
 

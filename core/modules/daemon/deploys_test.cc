@@ -114,6 +114,48 @@ TEST_F(Deploys, AClosingHostSavesAllBeforeItMovesAny) {
   EXPECT_EQ(b_.program->events, 0U);
 }
 
+TEST_F(Deploys, AClosingHostLeavesALongMailboxToTheNextVersion) {
+  constexpr size_t kEvents = 600;
+  for (const bool is_volatile : {false, true}) {
+    deploy(a_, 1);
+    a_.program->event_time = 50 * kMillisecond;
+    ASSERT_EQ(a_.spawn_with({.settings = {.is_volatile = is_volatile}}), "ok");
+    std::vector<std::future<Result<>>> sent;
+    Bytes all;
+    for (size_t i = 0; i < kEvents; ++i) {
+      const Bytes data = fmt::format("{},", i);
+      all += data;
+      sent.push_back(member_.begin<void>(
+          [data](module::ModuleSet& modules) { return modules.get<Daemons>().send("d", data); }));
+    }
+    for (auto& one : sent) ASSERT_TRUE(one.get());
+    deploy(b_, 2);
+    retire(a_);
+    EXPECT_EQ(member_.call("?"), all);
+    EXPECT_GT(b_.program->events, kEvents / 2);
+    EXPECT_EQ(a_.program->events + b_.program->events, kEvents);
+    EXPECT_EQ(member_.stop(), "ok");
+    b_.unregister();
+  }
+}
+
+TEST_F(Deploys, AnIdleDaemonIsSavedByEachVersion) {
+  for (const uint32_t version : {1, 2, 3}) {
+    DaemonNode host = client();
+    deploy(host, version);
+    if (version == 1) {
+      ASSERT_EQ(host.spawn(), "ok");
+      EXPECT_EQ(member_.call("a"), "1");
+    } else {
+      ASSERT_TRUE(
+          eventually([&] { return host.program->restores > 0 && member_.info().phase == "running"; }));
+      EXPECT_EQ(host.program->restored_version, version - 1);
+    }
+    retire(host);
+    ASSERT_TRUE(eventually([&] { return host.program->last_control == EventKind::shutdown; }));
+  }
+}
+
 TEST_F(Deploys, TheLastOutputsOfAStoppedDaemonReachASlowSubscriber) {
   using channel::Channels;
   const uint64_t id = subscribe_with_one_slot();

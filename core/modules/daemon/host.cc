@@ -206,6 +206,7 @@ Result<std::shared_ptr<Instance>> Host::start(Instance::Start how, const std::st
   shares_.add(share);
   auto instance = std::make_shared<Instance>(services_, leases_[crc32c(name) % leases_.size()],
                                              std::move(work), ++last_instance_, name, std::move(from), share);
+  if (guards_versions()) instance->limit_lookahead();
   instances_[name] = instance;
   crashed_.erase(name);
   instance->start(how, [this](const Instance& one, const Error& why) { ended(one, why); });

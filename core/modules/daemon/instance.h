@@ -35,6 +35,8 @@ class Instance : public std::enable_shared_from_this<Instance> {
            std::string name, Stored from, Share share);
 
   void start(Start how, Ended ended);
+  // So that it can leave a long mailbox to its next host.
+  void limit_lookahead() { core_.limit_lookahead(); }
   // Cancels its tasks, redirects its senders and destroys the program's object. Idempotent.
   void end(const Error& why);
   void offer(const NodeId& sender, Event event, Respond respond, Share sender_share);

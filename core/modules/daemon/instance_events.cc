@@ -23,7 +23,9 @@ void Instance::offer(const NodeId& sender, Event event, Respond respond, Share s
   const size_t bytes = event.source ? core_.inbox.backlog_bytes() : buffered_bytes_ + event.data.size();
   if (const Result<> space = check_buffers(bytes); !space) return respond(Retry{space.error().message});
   // A logged call is processed even if its caller has given up.
-  if (const DurationNs delay = queue_->delay(now()); event.timeout && delay > *event.timeout / 4 * 3) {
+  DurationNs delay = queue_->delay(now());
+  if (delay > 0) delay += core_.held_back_time();
+  if (event.timeout && delay > *event.timeout / 4 * 3) {
     ++services_.totals.events_refused;
     const Error why(Code::OVERLOADED, Applied::NO,
                     fmt::format("{} cannot answer before the deadline: its host {} has {} ms of work queued; "

@@ -7,13 +7,13 @@ namespace aspen::daemon {
 rt::Task<Result<>> Instance::snapshot(rt::Cx& cx, bool pause) {
   migrating_ = true;
   if (parked_) co_return Result<>();
-  if (pause) core_.pause();
+  if (pause) core_.cut();
   co_return co_await checkpoints_.snapshot(cx, pause || settings().is_volatile);
 }
 
 bool Instance::has_waiting_work() const {
-  return core_.inbox.durable() > core_.gate() ||
-         core_.next_timer() <= services_.node.executor.env().wall_now();
+  return !core_.is_cut() && (core_.inbox.durable() > core_.gate() ||
+                             core_.next_timer() <= services_.node.executor.env().wall_now());
 }
 
 rt::Task<Result<>> Instance::park(rt::Cx& cx) {
@@ -30,7 +30,7 @@ rt::Task<Result<>> Instance::park(rt::Cx& cx) {
   }
   if (saved && !closing_) {
     parked_ = true;
-    core_.pause();
+    core_.cut();
     saved = co_await save(cx);
     parked_ = saved.has_value();
     if (!holding()) core_.set_gate(Processor::kOpen);
@@ -53,9 +53,12 @@ rt::Task<Result<>> Instance::prepare_shutdown(rt::Cx& cx, bool moves) {
   log_until_ = kNever;
   // A full disk may refuse the last inputs.
   std::ignore = co_await within(cx, kRecheckPeriod, [this](rt::Cx& task) { return wait_durable(task); });
-  core_.pause();
+  moves ? core_.cut() : core_.pause();
   const auto is_saved = [this] { return core_.gate() == from_.record.checkpoint.position; };
-  if (!is_saved() && !ASPEN_MUTANT("daemon-closes-unsaved") && !co_await save(cx))
+  // The next version may know only this one's snapshots.
+  const bool is_foreign = from_.record.checkpoint.bytes > 0 && snapshot_version(from_.record) != version();
+  if ((!is_saved() || core_.is_cut() || is_foreign) && !ASPEN_MUTANT("daemon-closes-unsaved") &&
+      !co_await save(cx))
     ASPEN_CO_CHECK(co_await store_outcomes(cx));
   ASPEN_CO_CHECK(co_await deliveries_.flush(cx, kCloseFlushTime));
   auto stopped = moves ? deliveries_.hand_over(cx) : deliveries_.store_outbox(cx);

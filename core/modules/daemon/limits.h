@@ -38,9 +38,11 @@ inline constexpr DurationNs kTimerRecheckPeriod = 10 * kSecond;  // in case the 
 inline constexpr size_t kOutputBytesMax = 32U << 20;
 inline constexpr size_t kChainsMax = 1024;  // of one daemon; the least recently used one starts again
 inline constexpr size_t kCauseBytesMax = 1024;
-inline constexpr DurationNs kDeliveredDelay = kSecond;             // until a delivery is recorded
-inline constexpr DurationNs kExitFlushTime = 5 * kSecond;          // that an exit waits for outputs
-inline constexpr DurationNs kLeftOutputsTime = 120 * kSecond;      // that those of a stopped daemon are tried
+inline constexpr DurationNs kDeliveredDelay = kSecond;         // until a delivery is recorded
+inline constexpr DurationNs kExitFlushTime = 5 * kSecond;      // that an exit waits for outputs
+inline constexpr DurationNs kLeftOutputsTime = 120 * kSecond;  // that those of a stopped daemon are tried
+inline constexpr DurationNs kLookaheadTime = kSecond;          // of work, that a closing host has to wait for
+inline constexpr int64_t kLookaheadEventsFirst = 16;
 inline constexpr DurationNs kCloseFlushTime = 100 * kMillisecond;  // that a close waits for outputs
 
 // Signed daemons.

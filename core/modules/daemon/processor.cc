@@ -112,8 +112,40 @@ TimeNs Processor::checkpoint_due() const {
   return interval == 0 ? kNever : std::max(rest_until_, unsaved_.since + interval);
 }
 
-// The snapshot queues behind whole batches, so a checkpoint never splits a row of the log.
-uint64_t Processor::begin_checkpoint(bool held) {
+// What another host has processed keeps its version.
+void Processor::cut() {
+  pause();
+  const auto first = std::ranges::find_if(queued_, [this](const Queued& item) {
+    return item.position != 0 && !is_replay(item) && item.position > history.known();
+  });
+  if (!limits_lookahead_ || first == queued_.end() || first->position > gate_) return;
+  cut_at_ = gate_ = first->position - 1;
+  const auto snapshot = std::ranges::find(first, queued_.end(), 0U, &Queued::position);
+  if (snapshot != queued_.end()) queued_.splice(first, queued_, snapshot);
+}
+
+std::vector<Batch> Processor::unlogged_rest() const {
+  std::vector<Batch> rows;
+  size_t bytes = 0;
+  for (const Queued& item : queued_) {
+    if (item.logged) continue;
+    if (rows.empty() || bytes >= kBatchBytes ||
+        rows.back().first + rows.back().inputs.size() != item.position) {
+      rows.push_back({.epoch = item.epoch, .first = item.position, .processed = inbox.processed()});
+      rows.back().time = item.time;
+      bytes = 0;
+    }
+    bytes += rows.back().inputs.emplace_back(item.input).cost();
+  }
+  return rows;
+}
+
+void Processor::note_logged(const Batch& batch) {
+  for (Queued& item : queued_) item.logged |= item.position - batch.first < batch.inputs.size();
+}
+
+// The snapshot queues behind whole batches, so only a cut splits a row of the log.
+void Processor::begin_checkpoint(bool held) {
   held_ = held;
   covered_ = std::exchange(unsaved_, {});
   auto behind = queued_.end();
@@ -123,7 +155,6 @@ uint64_t Processor::begin_checkpoint(bool held) {
     unsaved_ = {unsaved_.events + 1, unsaved_.bytes + cost, 0, covered_.since};
   }
   queued_.insert(behind, Queued{});
-  return std::min(inbox.durable(), gate_);
 }
 
 Work Processor::run_snapshot(TimeNs now) {

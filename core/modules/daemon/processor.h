@@ -91,11 +91,22 @@ class Processor {
   void set_gate(uint64_t position) { gate_ = position; }
   // The program gets no input beyond the committed ones.
   void pause() { gate_ = std::min(gate_, inbox.durable()); }
+  // From now on the program has only about kLookaheadTime of work at once.
+  void limit_lookahead() { limits_lookahead_ = true; }
+  // How long the inputs would take that it holds back for that.
+  DurationNs held_back_time() const { return limits_lookahead_ ? std::ssize(queued_) * event_time_ : 0; }
+  // As pause(), but those inputs are left to the next host too. A queued snapshot passes them.
+  void cut();
+  bool is_cut() const { return gate_ == cut_at_; }
+  // The inputs after a cut that are in no row of the log.
+  std::vector<Batch> unlogged_rest() const;
+  void note_logged(const Batch& batch);
+  bool was_ever_cut() const { return cut_at_.has_value(); }
 
   TimeNs checkpoint_due() const;
-  // Queues a snapshot, and returns its position. A `held` one is not returned by next(), and nothing passes
+  // Queues a snapshot. A `held` one is not returned by next(), and nothing passes
   // it until end_hold(): the driver runs it alone, once snapshot_is_next(), with run_snapshot().
-  uint64_t begin_checkpoint(bool held);
+  void begin_checkpoint(bool held);
   bool snapshot_is_next() const { return running_.empty() && queued_.front().position == 0; }
   Work run_snapshot(TimeNs now);
   void end_hold();
@@ -182,6 +193,9 @@ class Processor {
   std::list<Quarantined> failed_;
   size_t failed_bytes_ = 0;
   uint64_t gate_ = kOpen;
+  bool limits_lookahead_ = false;
+  DurationNs event_time_ = kLookaheadTime / kLookaheadEventsFirst;  // a moving average
+  std::optional<uint64_t> cut_at_;
   bool held_ = false;
   bool backpressure_ = false;
   TimeNs working_since_ = 0;

@@ -33,6 +33,7 @@ std::optional<Work> Processor::next(TimeNs now) {
       queued_.pop_front();
       return run_snapshot(now);
     }
+    if (limits_lookahead_ && std::ssize(running_) * event_time_ >= kLookaheadTime) break;
     // An input that may bypass the program waits for the answers before it.
     const bool is_timer = queued_.front().input.kind == EventKind::timer;
     if ((is_timer || queued_.front().input.quarantined) && !running_.empty()) break;
@@ -105,6 +106,7 @@ Verdict Processor::finish(Result<Bytes> result, std::vector<Effect> effects, Tim
   running_.pop_front();
   const DurationNs took = now - std::exchange(working_since_, now);
   if (item.logged) unsaved_.work_time += took;
+  event_time_ += (took - event_time_) / 4;
   timers_.fire(item.input, item.time);
   if (result) {
     if (const Result<> set = timers_.apply(effects, item.time); !set) result = std::unexpected(set.error());

@@ -211,7 +211,7 @@ TEST(Processor, APauseEndsWithTheSnapshot) {
   rig.call();
   rig.core.pause();
   rig.call();
-  EXPECT_EQ(rig.core.begin_checkpoint(false), 1U);
+  rig.core.begin_checkpoint(false);
   rig.run({});
   EXPECT_EQ(rig.core.next(0).value().kind, WorkKind::snapshot);
   EXPECT_EQ(rig.core.finish_snapshot(0).position, 1U);

@@ -135,6 +135,8 @@ class Storage {
   // Deletes the inputs and outcomes that `current` includes, and the other checkpoints up to the owner's
   // `last_number`.
   rt::Task<Result<>> truncate(rt::Cx& cx, Owner owner, CheckpointId current, uint64_t last_number);
+  // Makes the input at `position`, if it is logged, the first of a row.
+  rt::Task<Result<>> split_log(rt::Cx& cx, Owner owner, uint64_t position);
   rt::Task<Result<>> erase_log(rt::Cx& cx, Owner owner, uint64_t first);
   // Moves the input from the log to the quarantine, and leaves `error` in its place. False if it is not
   // logged. `tallies`: check_keeps_work() passes. `is_capped`: only the latest kQuarantineEventsMax stay.

@@ -70,6 +70,20 @@ rt::Task<Result<std::optional<Batch>>> Storage::find_batch(rt::Cx& cx, uint64_t 
   }
 }
 
+rt::Task<Result<>> Storage::split_log(rt::Cx& cx, Owner owner, uint64_t position) {
+  ASPEN_CO_TRY(std::optional<Batch> front, co_await find_batch(cx, position));
+  if (!front || front->first == position) co_return Result<>();
+  Batch back = *front;
+  back.first = position;
+  front->inputs.resize(position - front->first);
+  back.inputs.erase(back.inputs.begin(), back.inputs.begin() + std::ssize(front->inputs));
+  kv::Transaction split{.compares = {owned_by(owner)},
+                        .then = {erase_prefix_op(key(module::Area::daemon_input, {front->first}))}};
+  put_batch(split, *front);
+  put_batch(split, back);
+  co_return co_await commit(cx, std::move(split), GivesUp::at_quota);
+}
+
 void Storage::put_quarantined(kv::Transaction& transaction, Quarantined row) const {
   const auto put = [&](uint64_t slot, Bytes value) {
     transaction.then.push_back(

@@ -21,6 +21,7 @@ struct TestProgram {
   std::atomic<size_t> replayed = 0;
   std::atomic<uint32_t> restored_version = 0;
   std::atomic<size_t> hung = 0;
+  std::atomic<DurationNs> event_time = 0;
   std::atomic<bool> blocked = false;  // it keeps its batch and asks for no other
   std::atomic<EventKind> last_control = EventKind::message;
   std::vector<Effect> effects;
@@ -33,6 +34,7 @@ struct TestProgram {
       if (batch.empty()) co_return Result<>();
       while (blocked) ASPEN_CO_CHECK(co_await cx.sleep(kMillisecond));
       for (const Work& work : batch) {
+        if (work.kind == WorkKind::process && event_time > 0) ASPEN_CO_CHECK(co_await cx.sleep(event_time));
         Bytes answer = perform(work);
         objects = states.size();
         hung += work.data == "hang" ? 1 : 0;

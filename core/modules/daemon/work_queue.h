@@ -41,6 +41,7 @@ class WorkQueue {
   // Drops the instance's work and callbacks. If the program knows the instance, tells it to destroy it.
   void destroy(uint64_t instance, const std::string& name);
   void close();
+  bool is_closed() const { return closed_; }
 
   // Waits for work; empty once closed.
   rt::Task<Result<std::vector<Work>>> next(rt::Cx& cx);
