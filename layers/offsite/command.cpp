@@ -82,6 +82,7 @@ class Shell {
     with_policy(on_repository("prune", "delete the old backups of each history", &Shell::prune_now))
         .option("--history", "ID", history_, "only this history; with --keep 0, all its backups");
     on_repository("source", "give a backup's files to a restore, on standard output", &Shell::source)
+        .flag("--own", is_for_cluster_, "take a backup of the running cluster's history, if there is one")
         .flag("--newest", takes_newest_, "take the newest backup, of whichever history");
     subcommand("serve", "provide a bucket as outside storage for blobs", &Shell::serve)
         .argument("STORE", store_, "the store's name")
@@ -240,8 +241,8 @@ class Shell {
   }
 
   void source() {
-    serve_source(
-        {[this] { return access(); }, [this] { return command_.connect().store(""); }, takes_newest_});
+    serve_source({[this] { return access(); }, [this] { return command_.connect().store(""); },
+                  is_for_cluster_, takes_newest_});
   }
 
   void serve() {
@@ -259,6 +260,7 @@ class Shell {
   layers::Cli cli_;
   string location_, store_, code_;
   aspen::Strings key_file_, credentials_, every_, expected_, history_, keep_, daily_, weekly_, monthly_;
+  bool is_for_cluster_ = false;
   bool takes_newest_ = false;
   BackupPlan plan_;
   std::mutex loading_;

@@ -14,7 +14,8 @@ namespace offsite {
 namespace {
 
 constexpr std::chrono::seconds kVerifyPatience(10);
-constexpr int kChoicesMax = 50;  // an answer has at most 16 KiB
+constexpr uint64_t kRevisionsBehindMax = 1U << 30U;  // of the member that answers; far less than a leap
+constexpr int kChoicesMax = 50;                      // an answer has at most 16 KiB
 
 // Takes the id off the end of the location, if it has one.
 string take_id(Location& location) {
@@ -30,7 +31,20 @@ void warn_of_outside(const Recipe& recipe) {
        (recipe.confirmed ? "" : "; some were missing or out of reach when the backup was made"));
 }
 
-string choose_backup(const Repository& repository, bool takes_newest) {
+// Leaves the backups that the running cluster can have made, if there are any. A cluster that is restored
+// with the same tickets has the same network id, but its revisions leap.
+void keep_own(Lineages& backups, const aspen::Node& cluster) {
+  const Json status = Json::parse(cluster.status({.timeout = kVerifyPatience}).get());
+  Lineages own = backups;
+  std::erase_if(own, [&](const auto& one) {
+    return one.second.network_id != status.value("network_id", "") ||
+           one.second.revision > status.value("commit", uint64_t{0}) + kRevisionsBehindMax;
+  });
+  if (!own.empty()) backups = std::move(own);
+}
+
+string choose_backup(const Repository& repository, const SourcePlan& plan) {
+  const bool takes_newest = plan.takes_newest;
   const Listing recipes = repository.list(kRecipes);
   if (recipes.empty())
     fail(Code::kNotFound,
@@ -40,6 +54,10 @@ string choose_backup(const Repository& repository, bool takes_newest) {
     if (std::optional<Lineage> lineage = repository.lineage(id)) backups[id] = *std::move(lineage);
   }
   string newest = newest_in(recipes);
+  if (plan.is_for_cluster && backups.contains(newest) && group_by_history(backups).size() > 1) {
+    keep_own(backups, plan.connect());
+    newest = backups.rbegin()->first;
+  }
   const std::map<string, aspen::Strings> histories = group_by_history(backups);
   if (histories.size() == 1 || !backups.contains(newest)) return newest;
   const string subject =
@@ -65,8 +83,8 @@ string choose_backup(const Repository& repository, bool takes_newest) {
 
 class Source {
  public:
-  Source(Access access, bool takes_newest) : id_(take_id(access.location)), repository_(access, false) {
-    if (id_.empty()) id_ = choose_backup(repository_, takes_newest);
+  Source(Access access, const SourcePlan& plan) : id_(take_id(access.location)), repository_(access, false) {
+    if (id_.empty()) id_ = choose_backup(repository_, plan);
     std::optional<Recipe> recipe = repository_.recipe(id_);
     if (!recipe) {
       check_kept();
@@ -171,7 +189,7 @@ void serve_source(const SourcePlan& plan) {
     try {
       if (request != "list" && request != "outside" && !request.starts_with("get "))
         fail(Code::kInvalidArgument, "a request is `list`, `get NAME` or `outside`");
-      if (!source) source.emplace(plan.find(), plan.takes_newest);
+      if (!source) source.emplace(plan.find(), plan);
       if (request == "outside") {
         source->check_outside(plan.connect);
       } else {

@@ -10,6 +10,7 @@ struct SourcePlan {
   // become answers.
   std::function<Access()> find;
   std::function<aspen::Node()> connect;  // to check outside objects
+  bool is_for_cluster = false;           // the one that `connect` reaches, which wants its own history
   bool takes_newest = false;             // also if the histories leave a doubt
 };
 

@@ -67,6 +67,7 @@ void add_restore(Program& program) {
         ->option_text("BACKUP")
         ->required();
     command->add_option("--as", arguments->new_name, "its new name")->option_text("NEW");
+    arguments->from.is_for_cluster = true;
     arguments->from.add_options(command);
     program.add_network(command, "for connecting");
   }

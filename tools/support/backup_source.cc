@@ -74,6 +74,7 @@ Result<std::string> BackupSource::open(const Arguments& arguments, const std::st
   if (!arguments.key_file.empty()) words.insert(words.end(), {"--key-file", arguments.key_file});
   if (!arguments.credentials.empty()) words.insert(words.end(), {"--credentials", arguments.credentials});
   if (arguments.takes_newest) words.emplace_back("--newest");
+  if (arguments.is_for_cluster) words.emplace_back("--own");
   Words variables;
   if (!ticket.empty()) variables.push_back("ASPEN_TICKET=" + ticket);
   for (char** one = environ; *one != nullptr; ++one) variables.emplace_back(*one);

@@ -16,7 +16,8 @@ class BackupSource {
  public:
   struct Arguments {
     std::string location, key_file, credentials;
-    bool takes_newest = false;  // also if a repository's histories leave a doubt
+    bool takes_newest = false;    // also if a repository's histories leave a doubt
+    bool is_for_cluster = false;  // the running one, whose own history is meant
     // --key-file and --credentials.
     void add_options(CLI::App* command);
   };
