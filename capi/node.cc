@@ -21,6 +21,7 @@
 #include "core/base/limit_settings.h"
 #include "core/base/limits.h"
 #include "core/base/loss_output.h"
+#include "core/base/memory_budget.h"
 #include "core/base/paths.h"
 #include "core/journal/limits.h"
 #include "core/modules/fleet/fleet.h"
@@ -46,6 +47,7 @@ constexpr int64_t kElectionMax = 60 * aspen::kSecond;
 constexpr int64_t kDeadVoterElections = 10;
 constexpr uint32_t kDriftPpmMax = 100'000;
 constexpr size_t kStoreHandlesMax = 65'536;
+constexpr uint64_t kHistoryMib = 256;
 constexpr uint64_t kCacheBytesMin = 1u << 20;
 constexpr uint64_t kCacheBytesMax = uint64_t{1} << 40;
 
@@ -96,6 +98,11 @@ Result<> convert_store_options(const aspen_node_options_t& in, NodeOptions& opti
   if (in.history_revisions > 0) options.history.keep_revisions = in.history_revisions;
   if (in.history_ns > 0) options.history.keep_time = in.history_ns;
   if (in.history_ns < 0) options.history = {};
+  if (in.history_revisions == 0 && in.history_ns == 0 &&
+      options.defaults.is_on(aspen::defaults::kBoundedHistory))
+    options.history.bytes_max = aspen::limit_setting(aspen::LimitSetting::history_mib, kHistoryMib) << 20U;
+  const double memory_bytes = aspen::node::read_container_limits().memory_bytes;
+  aspen::set_container_memory(memory_bytes < kCacheBytesMax ? static_cast<uint64_t>(memory_bytes) : 0);
   if (in.dead_voter_ns != 0 && in.dead_voter_ns / kDeadVoterElections < options.election) {
     return aspen::fail(Code::INVALID_ARGUMENT,
                        "dead_voter_ns is {}; 0 for never, or at least {} elections of {}", in.dead_voter_ns,
@@ -227,10 +234,10 @@ Result<NodeOptions> convert(const aspen_node_options_t& in) {
   options.keep_tickets = in.keep_tickets != 0;
   options.upgrade_hold = in.upgrade_hold != 0 && in.mode != ASPEN_MODE_CLIENT;
   options.move_bytes_per_second = in.move_bytes_per_second;
-  ASPEN_CHECK(convert_store_options(in, options));
   ASPEN_CHECK(convert_mesh_options(in, options));
   const char* limits = std::getenv("ASPEN_LIMITS");
   ASPEN_CHECK(aspen::set_limits(limits != nullptr ? limits : ""));
+  ASPEN_CHECK(convert_store_options(in, options));
   ASPEN_TRY(options.network.trains, aspen::is_switched_on("ASPEN_PACKET_TRAINS"));
   ASPEN_TRY(const bool polling, aspen::is_switched_on("ASPEN_POLLING"));
   aspen::rt::allow_polling(polling);

@@ -827,7 +827,7 @@ ASPEN_API int32_t aspen_lease_list(aspen_node_t* node, uint64_t after, const asp
 /* Has the engine renew the lease, each time a third of its time has passed, all leases that it keeps in as
  * few messages as it can, through failures of members, until the lease is dropped or gone. The operation
  * completes when that ends: with ASPEN_OK when it was dropped, NOT_FOUND when a renewal finds that the lease
- * has run out or was revoked, DEADLINE_EXCEEDED when none came through in its time, so that it may have;
+ * has run out or was revoked; with defaults before 0.5, DEADLINE_EXCEEDED when none came through in its time;
  * CANCELLED, SHUTDOWN; OVERLOADED when there are 10,000 of these at the node, which do not count among
  * ASPEN_LIMIT_OPS_IN_FLIGHT. Cancelling or freeing it ends it too. The lease itself goes on until its time is
  * over. */

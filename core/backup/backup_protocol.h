@@ -11,6 +11,9 @@
 
 namespace aspen::node {
 
+// Of the subprotocol. From it on, the asker knows the list of lost keys (intact_state.h).
+inline constexpr uint32_t kLostKeysVersion = 7;
+
 struct BackupRequest {
   bool stale = false;  // what the member has applied will do
 };

@@ -1,5 +1,6 @@
 #include "core/backup/backup_references.h"
 
+#include "core/backup/intact_state.h"
 #include "core/backup/new_history.h"
 #include "core/module/custodian.h"
 
@@ -12,7 +13,8 @@ BackupReferences::BackupReferences(const module::Schema& schema) {
 }
 
 void BackupReferences::follow(kv::SnapshotScan& scan) {
-  scan.on_system_key = [this](BytesView key, BytesView value, WallNs time) -> Result<> {
+  scan.on_system_key = [this, &scan](BytesView key, BytesView value, WallNs time) -> Result<> {
+    std::ranges::move(lost_keys_in(scan, key, value, "the default store"), std::back_inserter(lost_keys_));
     if (key == module::history_key()) history_ = module::decode_history(value);
     // A row that no module can read refers to nothing.
     for (const auto& [part, references] : parts_) (void)references->row(key, value, time);
@@ -30,12 +32,10 @@ Result<> BackupReferences::record(std::string_view part, BytesView record) {
 std::vector<module::Omission> BackupReferences::missing(const std::vector<module::Omission>& known) const {
   std::set<std::pair<std::string_view, std::string_view>> names;
   for (const module::Omission& one : known) names.emplace(one.kind, one.name);
-  std::vector<module::Omission> all;
-  for (const auto& [part, references] : parts_) {
-    for (module::Omission& one : references->missing()) {
-      if (!names.contains({one.kind, one.name})) all.push_back(std::move(one));
-    }
-  }
+  std::vector<module::Omission> all = lost_keys_;
+  for (const auto& [part, references] : parts_)
+    std::ranges::move(references->missing(), std::back_inserter(all));
+  std::erase_if(all, [&](const module::Omission& one) { return names.contains({one.kind, one.name}); });
   return all;
 }
 

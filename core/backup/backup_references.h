@@ -35,6 +35,7 @@ class BackupReferences {
  private:
   std::map<std::string, std::unique_ptr<module::References>, std::less<>> parts_;
   module::History history_;
+  std::vector<module::Omission> lost_keys_;
 };
 
 // "log 'a', blob 9f31... and 3 more"

@@ -4,6 +4,7 @@
 
 #include "core/backup/backup_location.h"
 #include "core/backup/coded_directory.h"
+#include "core/backup/intact_state.h"
 #include "core/backup/module_parts.h"
 #include "core/backup/replayed_state.h"
 #include "core/backup/tar_directory.h"
@@ -31,6 +32,13 @@ constexpr DurationNs kAnswerPatience = 3 * kSecond;
 constexpr DurationNs kCutPatience = 15 * kSecond;
 constexpr DurationNs kStalePatience = 2 * kSecond;
 constexpr DurationNs kCutPause = 500 * kMillisecond;
+
+Error damaged(Code code) {
+  return {code,
+          "the member's state is damaged; see `aspen health`. If it has no other copy, a new stale backup "
+          "saves the "
+          "intact keys and names the others"};
+}
 
 }  // namespace
 
@@ -194,7 +202,7 @@ rt::Task<Result<>> Backups::copy_all(rt::Cx& cx, std::shared_ptr<Copy> copy, con
 
 rt::Task<Result<>> Backups::open_store(rt::Cx& cx, Copy& copy, bool stale) {
   if (replica_ != nullptr) {
-    ASPEN_CO_TRY(copy.source, co_await open_source(cx, stale));
+    ASPEN_CO_TRY(copy.source, co_await open_source(cx, stale, stale && modules != nullptr));
   } else {
     ASPEN_CO_TRY(copy.offer, co_await find_member(cx, stale));
   }
@@ -232,24 +240,37 @@ rt::Task<Result<>> Backups::fix_moment(rt::Cx& cx, Copy& copy, bool stale) {
 }
 
 void Backups::store_failed(const Error& error) {
-  if (error.code == Code::IO || error.code == Code::CORRUPT) replica_->driver().storage_failed(error);
+  if (error.code == Code::IO || error.code == Code::CORRUPT) replica_->driver().read_failed(error);
 }
 
-rt::Task<Result<std::shared_ptr<Backups::Source>>> Backups::open_source(rt::Cx& cx, bool stale) {
+rt::Task<Result<std::shared_ptr<Backups::Source>>> Backups::open_source(rt::Cx& cx, bool stale,
+                                                                        bool may_lack_keys) {
   if (sources_ >= kBackupsMax) {
     co_return fail(Code::OVERLOADED, "{} backups are being made at this member; at most that", sources_);
   }
+  const auto check_intact = [&]() -> Result<> {
+    const Scrubber& scrubber = replica_->scrubber();
+    if (!scrubber.damage()) return {};
+    const bool is_last =
+        replica_->group().leads() && !replica_->driver().halted() && !replica_->can_rebuild();
+    if (is_last && may_lack_keys) return {};
+    return std::unexpected(
+        damaged(is_last && replica_->group().is_alone() ? Code::CORRUPT : Code::UNAVAILABLE));
+  };
+  ASPEN_CO_CHECK(check_intact());
   if (!stale && !ASPEN_MUTANT("node-backup-not-confirmed")) ASPEN_CO_CHECK(co_await confirm(cx));
   const raft::Driver& driver = replica_->driver();
   while (driver.replacing()) ASPEN_CO_CHECK(co_await cx.sleep(kPoll));
   if (driver.failure()) co_return std::unexpected(replica_->group().stopped_here(*driver.failure()));
+  ASPEN_CO_CHECK(check_intact());
   if (const raft::Log& log = driver.core().log();
       stale && driver.leader() == raft::kNobody && log.last_index() > replica_->machine().applied()) {
     co_return std::make_shared<Source>(*this, replayed_state(replica_->machine(), log),
                                        BackupOrigin{network_, self_, log.last_term()});
   }
   const raft::Term term = driver.core().snapshot_meta(replica_->machine().applied()).term;
-  ASPEN_CO_TRY(auto chunks, replica_->machine().snapshot());
+  ASPEN_CO_TRY(auto chunks, replica_->scrubber().damage() ? intact_state(replica_->machine())
+                                                          : replica_->machine().snapshot());
   co_return std::make_shared<Source>(*this, std::move(chunks), BackupOrigin{network_, self_, term});
 }
 
@@ -281,7 +302,8 @@ rt::Task<Result<>> Backups::copy_from_member(rt::Cx& cx, std::shared_ptr<Copy> c
     auto bytes = std::make_shared<Bytes>(*std::move(*chunk));
     copied = co_await lane_.run(cx, [copy, bytes] { return copy->writer->write(*bytes); });
   }
-  if (copied && !offer.chunks->complete()) copied = std::unexpected(offer.chunks->why());
+  if (const Error& why = offer.chunks->why(); copied && !offer.chunks->complete())
+    copied = std::unexpected(why.code == Code::CORRUPT ? damaged(why.code) : why);
   offer.chunks->stop();
   net::Stream* stream = offer.chunks->stream();
   if (stream != nullptr && copied) stream->finish();
@@ -289,11 +311,17 @@ rt::Task<Result<>> Backups::copy_from_member(rt::Cx& cx, std::shared_ptr<Copy> c
   co_return copied;
 }
 
+rt::Task<Result<std::shared_ptr<FrameInbox>>> Backups::ask_for_state(rt::Cx& cx) {
+  ASPEN_CO_TRY(const Offer offer, co_await find_member(cx, false));
+  co_return offer.chunks;
+}
+
 rt::Task<Result<Backups::Offer>> Backups::find_member(rt::Cx& cx, bool stale) {
   const TimeNs until = cx.after(kFindPatience);
   Error last(Code::UNAVAILABLE, "no member was reached");
   for (;;) {
     for (const NodeId& member : router_.reachable()) {
+      if (member == self_) continue;
       auto offer = co_await ask(cx, member, stale);
       ASPEN_CO_CHECK(cx.checkpoint());
       if (offer) co_return offer;
@@ -332,6 +360,7 @@ rt::Task<Result<Backups::Offer>> Backups::ask(rt::Cx& cx, NodeId member, bool st
   if (answered.error().code == Code::PERMISSION_DENIED) {
     answered = fail(Code::PERMISSION_DENIED, "a backup is of all keys, and this node's ticket is not");
   }
+  if (answered.error().code == Code::CORRUPT) answered = std::unexpected(damaged(Code::CORRUPT));
   offer.chunks->stop();
   if (offer.chunks->stream() != nullptr) offer.chunks->stream()->reset(answered.error().code);
   co_return std::unexpected(answered.error());
@@ -360,7 +389,8 @@ rt::Task<Result<>> Backups::serve(rt::Cx& cx, std::shared_ptr<FrameInbox> inbox,
   ASPEN_CO_TRY(auto first, co_await inbox->next(cx));
   if (!first) co_return std::unexpected(inbox->why());
   ASPEN_CO_TRY(BackupRequest request, decode_backup_request(*first));
-  ASPEN_CO_TRY(auto source, co_await open_source(cx, request.stale));
+  const bool knows_losses = inbox->stream() != nullptr && inbox->stream()->version() >= kLostKeysVersion;
+  ASPEN_CO_TRY(auto source, co_await open_source(cx, request.stale, request.stale && knows_losses));
   if (inbox->stream() == nullptr) co_return std::unexpected(inbox->why());
   if (const uint32_t version = replica_->machine().cluster_version(); inbox->stream()->version() < version) {
     co_return fail(Code::UNSUPPORTED, "the client cannot read a backup of cluster version {}; upgrade it",

@@ -63,6 +63,9 @@ class Backups {
   // directory, as far as the disk allows.
   rt::Task<Result<BackupManifest>> make(rt::Cx& cx, BackupOptions options);
 
+  // The chunks of another member's state, with all that was acknowledged before. Errors: as make().
+  rt::Task<Result<std::shared_ptr<FrameInbox>>> ask_for_state(rt::Cx& cx);
+
   // A kBackup stream that a peer opened.
   void accept(net::Stream& stream);
   // Called on the member that serves a backup, once its revision is fixed.
@@ -76,7 +79,7 @@ class Backups {
   struct Source;
   struct Copy;
 
-  rt::Task<Result<std::shared_ptr<Source>>> open_source(rt::Cx& cx, bool stale);
+  rt::Task<Result<std::shared_ptr<Source>>> open_source(rt::Cx& cx, bool stale, bool may_lack_keys);
   rt::Task<Result<>> confirm(rt::Cx& cx);
   rt::Task<Result<BackupManifest>> make(rt::Cx& cx, std::shared_ptr<Copy> copy, const BackupOptions& options);
   rt::Task<Result<>> begin(rt::Cx& cx, Copy& copy, const BackupOptions& options, const BackupOrigin& origin);

@@ -14,12 +14,18 @@ rt::Task<Result<>> ModuleParts::write_all(rt::Cx& cx, const module::ModuleSet& m
     if (leaves_out(one.kind, one.name)) omit({one.kind, one.name, "it was left out on request"});
   }
   std::vector<module::Omission> missing = references_.missing(omitted_);
+  if (!stale() && std::ranges::count(missing, "key", &module::Omission::kind) > 0) {
+    co_return fail(Code::CORRUPT,
+                   "cannot back up {}, because of damage; overwrite or delete those keys, or save the "
+                   "others with a stale backup",
+                   list_omissions(missing));
+  }
   if (!missing.empty() && complete_ && !stale()) {
     co_return fail(Code::UNAVAILABLE, "{} went away before it was copied; make the backup again",
                    list_omissions(missing));
   }
   for (module::Omission& one : missing) {
-    one.reason = "no member that answered had it";
+    if (one.reason.empty()) one.reason = "no member that answered had it";
     omitted_.push_back(std::move(one));
   }
   if (!omitted_.empty()) log(LogLevel::warn, "the backup lacks {}", list_omissions(omitted_));

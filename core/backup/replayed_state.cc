@@ -7,7 +7,7 @@ namespace {
 
 class ReplayedState final : public raft::SnapshotSource {
  public:
-  ReplayedState(std::unique_ptr<store::Reader> state, const kv::Extension* extension,
+  ReplayedState(std::shared_ptr<const store::Reader> state, const kv::Extension* extension,
                 std::vector<raft::EntryPtr> rest)
       : state_(std::move(state)), extension_(extension), rest_(std::move(rest)) {}
 
@@ -53,7 +53,7 @@ Result<std::unique_ptr<kv::StateMachine>> replay(std::shared_ptr<const store::Re
 }
 
 std::unique_ptr<raft::SnapshotSource> replayed_state(const kv::StateMachine& machine, const raft::Log& log) {
-  return std::make_unique<ReplayedState>(machine.store().snapshot(), machine.extension(),
+  return std::make_unique<ReplayedState>(machine.rows(), machine.extension(),
                                          log.slice(machine.applied() + 1, log.last_index(), SIZE_MAX));
 }
 

@@ -62,9 +62,9 @@ raft::PeerId fresh_peer(rt::Env& env) {
 }
 
 Result<Group::Log> Group::open_log(raft::LogWriter& writer, raft::GroupId id, raft::PeerId fresh,
-                                   const raft::StateMachine& machine) {
+                                   const raft::StateMachine& machine, bool may_halt) {
   ASPEN_TRY(raft::LogStore store, raft::LogStore::open(writer, id, fresh));
-  ASPEN_TRY(raft::Durable durable, raft::Driver::load(store, machine));
+  ASPEN_TRY(raft::Durable durable, raft::Driver::load(store, machine, may_halt));
   return Log{store, std::move(durable)};
 }
 
@@ -110,6 +110,12 @@ bool Group::is_voter() const {
   const bool early = ASPEN_MUTANT("node-voter-before-committed");
   const raft::Member* self = (early ? core.config() : core.committed_config()).find(peer());
   return self != nullptr && self->role == raft::MemberRole::voter;
+}
+
+bool Group::is_alone() const {
+  const raft::Config& config = driver_->core().config();
+  const auto is_other = [this](const raft::Member& one) { return one.peer != peer() && takes_part(one); };
+  return config.find(peer()) != nullptr && !config.joint() && std::ranges::none_of(config.members, is_other);
 }
 
 const raft::Member* Group::leader() const {

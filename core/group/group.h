@@ -57,7 +57,7 @@ class Group {
   // Opens or creates it, for `machine`. Blocks on the disk; on any thread, while nobody else uses the
   // machine. Errors: those of LogStore::open and Driver::load.
   static Result<Log> open_log(raft::LogWriter& writer, raft::GroupId id, raft::PeerId fresh,
-                              const raft::StateMachine& machine);
+                              const raft::StateMachine& machine, bool may_halt = false);
   Group(const Ground& ground, raft::StateMachine& machine, GroupOptions options, Log log);
 
   // Makes this the first member of a new group. Requires: empty().
@@ -104,6 +104,10 @@ class Group {
   bool leads() const { return driver_->core().role() == raft::Role::leader; }
   // This incarnation is a voter in the newest configuration it knows to be committed.
   bool is_voter() const;
+  // Asked on the leader before a member takes itself out, which then erases its copy. It may be null.
+  std::function<Result<>()> check_resignation;
+  // No other member holds the state, or is getting it.
+  bool is_alone() const;
   const raft::Member* leader() const;
   // The error as others are told it: UNAVAILABLE when this member has stopped, which is not the end of the
   // group as long as there are others.

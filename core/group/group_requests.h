@@ -10,7 +10,8 @@ namespace aspen::node {
 
 using GroupResponder = std::move_only_function<void(Response)>;
 
-// The group that the request is about: kStoreGroup for all but those four kinds. Errors: PROTOCOL.
+// The group that the request is about: kStoreGroup for all but those four kinds and digests. Errors:
+// PROTOCOL.
 Result<raft::GroupId> group_of(const Request& request);
 
 // Responds once, at the latest when the group closes. Requires: the caller is authorized, and group_of()

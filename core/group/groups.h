@@ -164,6 +164,7 @@ class Groups {
   Result<> sync_journal() { return logs_.writer().logs().sync(); }
   // The journal was found damaged.
   void storage_failed(const Error& error);
+  MemberAccess& members() { return router_; }
 
  private:
   // Destroyed in reverse.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/memory_budget.h"
 #include "core/base/mutant.h"
 #include "core/journal/limits.h"
 #include "core/journal/volatile_directory.h"
@@ -24,7 +25,7 @@ size_t part_of_disk(const Home& home, uint64_t parts, uint64_t least, uint64_t m
 }  // namespace
 
 size_t LogHost::log_bytes_max(const Home& home) {
-  return part_of_disk(home, kLogsOfDisk, kLogBytesMin, limits::kLogBytesMax);
+  return fit_memory(MemoryPart::buffer, part_of_disk(home, kLogsOfDisk, kLogBytesMin, limits::kLogBytesMax));
 }
 
 Result<std::unique_ptr<LogHost>> LogHost::open(Platform& platform, Home& home, size_t segment_bytes) {

@@ -41,8 +41,13 @@ class Home {
   virtual Result<std::unique_ptr<journal::Directory>> open_files(const std::string& name) = 0;
   // `cache_bytes`: of memory, for what is read from its files; 0: RocksOptions' default.
   virtual Result<std::unique_ptr<store::Store>> open_state(size_t cache_bytes) = 0;
-  // The same for the named store with that id; erasing it when it is closed; and the ids of all that are
-  // here. On one thread at a time.
+  // For mending it: a new and empty store beside it; making that the state, while both are closed; and
+  // erasing the copy, and what it has replaced.
+  virtual Result<std::unique_ptr<store::Store>> open_state_copy() = 0;
+  virtual Result<> replace_state() = 0;
+  virtual Result<> erase_spare_states(bool also_damaged) = 0;
+  // The same as the state for the named store with that id; erasing it when it is closed; and the ids of all
+  // that are here. On one thread at a time.
   virtual Result<std::unique_ptr<store::Store>> open_store(uint64_t id, size_t cache_bytes) = 0;
   virtual Result<> erase_store(uint64_t id) = 0;
   virtual Result<std::vector<uint64_t>> stores() = 0;

@@ -17,7 +17,8 @@ bool is_request_kind(uint64_t encoded) {
                            RequestKind::lease_keep_alive, RequestKind::wait}) {
     if (encoded == kv::encoded_kind(kind, kv::Keyspace::system)) return true;
   }
-  return (encoded != 0 && encoded <= kLastKind) || encoded == std::to_underlying(RequestKind::hold_history);
+  return (encoded != 0 && encoded <= kLastKind) || encoded == std::to_underlying(RequestKind::hold_history) ||
+         encoded == std::to_underlying(RequestKind::digests);
 }
 
 bool has_freshness(RequestKind kind) {

@@ -52,6 +52,7 @@ enum class RequestKind : uint8_t {
   wait = 16,
   // body: kv::GetRequest without a key; reply: empty (kv/history_holds.h). 17 withdraws a request.
   hold_history = 18,
+  digests = 19,  // body: GroupCommand without a command; reply: kv::DigestMarks of the member's copy
 };
 
 struct Request {
@@ -94,6 +95,7 @@ struct JoinRequest {
   bool data = false;   // as a data member of the default store; the reply is a Roster
 };
 
+inline constexpr uint32_t kDigestsVersion = 7;    // of the subprotocol kStore
 inline constexpr uint32_t kDeadlinesVersion = 5;  // of the subprotocol kStore: timeouts and withdrawals
 
 // The default store's committed members, as its leader tells a data member.

@@ -176,7 +176,7 @@ rt::Task<Result<>> RaftTransport::transfer(rt::Cx& cx, NodeId node, raft::Messag
     auto chunk = co_await background_.run(cx, [source] { return source->next(); });
     if (!chunk) sent = std::unexpected(chunk.error());
     bool damaged = !chunk && (chunk.error().code == Code::IO || chunk.error().code == Code::CORRUPT);
-    if (damaged && driver_ != nullptr) driver_->storage_failed(chunk.error());
+    if (damaged && driver_ != nullptr) driver_->read_failed(chunk.error());
     if (sent && !chunk->empty() && group_ != kStoreGroup) sent = co_await links_.pace_move(cx, chunk->size());
     if (!sent || chunk->empty() || !answer->open) break;
     sent = stream->send(std::move(*chunk));

@@ -24,6 +24,7 @@ struct Event {
 struct ChangeSet {
   uint64_t revision = 0;
   std::vector<Event> events = {};  // by ascending key
+  bool lacks_previous = false;     // some events omit a large previous record, which is in the history
 
   bool operator==(const ChangeSet&) const = default;
 };

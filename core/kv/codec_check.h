@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "core/kv/audit.h"
 #include "core/kv/command.h"
 #include "core/kv/index_read.h"
 #include "core/kv/read.h"
@@ -14,7 +15,7 @@ namespace aspen::kv {
 
 class CodecCheck {
  public:
-  static constexpr uint8_t kDecoders = 11;
+  static constexpr uint8_t kDecoders = 12;
 
   // Reads `input` with one of the decoders. The promise that was broken, or empty.
   std::string run(uint8_t decoder, BytesView input) {
@@ -46,6 +47,8 @@ class CodecCheck {
         return same(decode_index_scan_reply(bytes), bytes);
       case 10:
         return same(decode_index_list(bytes), bytes);
+      case 11:
+        return same(decode_digest_marks(bytes), bytes);
       default:
         return same(decode_record(bytes), bytes);
     }

@@ -25,6 +25,27 @@ TEST(CompactionPolicy, KeepsWhatIsYoung) {
   EXPECT_EQ(policy.due(1000, 990, 1000 * kSecond), std::nullopt);
 }
 
+TEST(CompactionPolicy, ALargeHistoryKeepsOnlyAShortTime) {
+  const auto after_a_minute = [](uint64_t bytes_a_second) {
+    CompactionPolicy policy({.keep_revisions = 10'000, .bytes_max = 1000});
+    for (uint64_t second = 0; second <= 60; ++second)
+      policy.sample_bytes(second, second * bytes_a_second, static_cast<TimeNs>(second) * kSecond);
+    return policy.due(60, 0, 60 * kSecond);
+  };
+  EXPECT_EQ(after_a_minute(10), std::nullopt);
+  EXPECT_EQ(after_a_minute(50), 40U);
+  EXPECT_EQ(after_a_minute(5000), 50U);
+}
+
+TEST(CompactionPolicy, AQuietStoreFreesWhatWasErasedADayAgo) {
+  CompactionPolicy policy({.keep_revisions = 10'000, .bytes_max = 1000});
+  policy.sample_bytes(1, 0, 0);
+  for (const TimeNs now : {kSecond, CompactionPolicy::kLongTime}) policy.sample_bytes(9, 100, now);
+  EXPECT_EQ(policy.due(9, 0, CompactionPolicy::kLongTime), std::nullopt);
+  policy.sample_bytes(9, 100, CompactionPolicy::kLongTime + kSecond);
+  EXPECT_EQ(policy.due(9, 0, CompactionPolicy::kLongTime + kSecond), 9U);
+}
+
 TEST(CompactionPolicy, FreesLittleWhenThatIsWanted) {
   CompactionPolicy policy({.keep_time = 10 * kSecond, .revisions_min = 2});
   policy.sample(500, 0);

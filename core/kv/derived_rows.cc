@@ -84,7 +84,7 @@ class Check {
   Result<> compare(const Index& index) {
     Sum found;
     const Bytes prefix = layout::index_entry_key(generation_, index.id, {});
-    std::unique_ptr<store::Iterator> it = store_.iterate();
+    std::unique_ptr<store::Iterator> it = store_.iterate_prefix(prefix);
     for (it->seek(prefix); it->valid() && it->key().starts_with(prefix); it->next()) {
       ASPEN_CHECK(go_on());
       found.add(it->key().substr(prefix.size()));

@@ -87,10 +87,14 @@ Result<std::optional<Evaluator::Failed>> Evaluator::compare_all(const std::vecto
 }
 
 Result<bool> Evaluator::holds(const Compare& compare, std::optional<KeyRecord>& current) {
-  ASPEN_TRY(Found found, revision_.find(compare.key));
-  bool good = record_holds(compare, {found.exists() ? found.value() : BytesView(), found.create_revision,
-                                     found.mod_revision, found.version, found.lease});
-  if (!good && found.exists()) current = {compare.key, found.copy()};
+  const bool of_value = compare.target == Compare::Target::value;
+  ASPEN_TRY(Found found, of_value ? revision_.find(compare.key) : revision_.find_head(compare.key));
+  bool good = record_holds(compare, {found.exists() && of_value ? found.value() : BytesView(),
+                                     found.create_revision, found.mod_revision, found.version, found.lease});
+  if (!good && found.exists()) {
+    ASPEN_TRY(found, revision_.find(compare.key));
+    current = {compare.key, found.copy()};
+  }
   if (good && compare.target == Compare::Target::unchanged_since) return unchanged(compare);
   return good;
 }
@@ -202,7 +206,7 @@ Result<OpResult> Evaluator::run_one(const Op& op) {
 }
 
 Result<OpResult> Evaluator::put(const Op& op) {
-  ASPEN_TRY(Found found, revision_.find(op.key));
+  ASPEN_TRY(Found found, op.previous ? revision_.find(op.key) : revision_.find_head(op.key));
   OpResult result{found.exists(), found.mod_revision};
   if (op.previous && found.exists()) {
     result.record = found.copy();
@@ -225,7 +229,7 @@ Result<OpResult> Evaluator::attach(const Op& op) {
 }
 
 Result<OpResult> Evaluator::erase(const Op& op) {
-  ASPEN_TRY(Found found, revision_.find(op.key));
+  ASPEN_TRY(Found found, op.previous ? revision_.find(op.key) : revision_.find_head(op.key));
   OpResult result{found.exists(), found.mod_revision};
   if (op.previous && found.exists()) {
     result.record = found.copy();
@@ -241,25 +245,26 @@ Result<OpResult> Evaluator::erase_range(const Op& op) {
   ASPEN_CHECK(look_over(op.range.start, op.range.end));
   std::vector<Bytes> keys;
   size_t key_bytes = 0;
-  ASPEN_CHECK(for_each_record(
+  ASPEN_CHECK(for_each_head(
       revision_.rows(), revision_.generation(), op.range.start, op.range.end,
-      [&](BytesView key, const RecordView& record) -> Result<bool> {
+      [&](BytesView key, const layout::RecordHead& record) -> Result<bool> {
         key_bytes += key.size();
         if (keys.size() == limits::kRevisionKeysMax || key_bytes > limits::kRevisionKeyBytesMax) {
           return revision_.refuse(Code::LIMIT_EXCEEDED,
                                   "the range to erase has more than {} keys, or {} bytes of keys",
                                   limits::kRevisionKeysMax, limits::kRevisionKeyBytesMax);
         }
-        ASPEN_CHECK(replace(record.value.size()));
+        ASPEN_CHECK(replace(record.value_size));
         keys.emplace_back(key);
         if (!op.previous) return true;
-        result.erased.push_back({Bytes(key), record.copy()});
+        ASPEN_TRY(const Found found, revision_.find(key));
+        result.erased.push_back({Bytes(key), found.copy()});
         ASPEN_CHECK(spend(key, result.erased.back().record));
         return true;
       }));
   result.count = keys.size();
   for (const Bytes& key : keys) {
-    ASPEN_TRY(Found found, revision_.find(key));
+    ASPEN_TRY(Found found, revision_.find_head(key));
     ASPEN_CHECK(revision_.erase(key, std::move(found)));
   }
   return result;
@@ -302,10 +307,10 @@ Result<OpResult> Evaluator::changes(const Op& op) {
     return true;
   };
   if (revision < revision_.index()) revision_.each_change(start, end, see);
-  ASPEN_CHECK(for_each_record(revision_.rows(), revision_.generation(), start, end,
-                              [&](BytesView key, const RecordView& record) -> Result<bool> {
-                                return see(key, record.mod_revision > revision);
-                              }));
+  ASPEN_CHECK(for_each_head(revision_.rows(), revision_.generation(), start, end,
+                            [&](BytesView key, const layout::RecordHead& record) -> Result<bool> {
+                              return see(key, record.mod_revision > revision);
+                            }));
   ASPEN_CHECK(each_superseded(revision_.rows(), revision_.generation(), start, end, revision, compacted_,
                               [&](BytesView key, bool since) -> Result<bool> { return see(key, since); }));
   reply_bytes_ = bytes;

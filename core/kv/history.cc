@@ -1,6 +1,7 @@
 #include "core/kv/history.h"
 
 #include "core/base/mutant.h"
+#include "core/kv/lost_keys.h"
 #include "core/kv/range_limits.h"
 
 namespace aspen::kv {
@@ -8,21 +9,50 @@ namespace {
 
 std::unique_ptr<store::Iterator> iterate_history(const store::Reader& rows, layout::Generation generation,
                                                  BytesView key) {
-  return rows.iterate_range(layout::history_key(generation, key, 0),
-                            layout::history_key(generation, key, UINT64_MAX));
+  std::unique_ptr<store::Iterator> it = rows.iterate_range(layout::history_key(generation, key, 0),
+                                                           layout::history_key(generation, key, UINT64_MAX));
+  it->skip_values();
+  return it;
+}
+
+Record without_value(const layout::RecordHead& head) {
+  return {{}, head.create_revision, head.mod_revision, head.version, head.lease};
+}
+
+Result<RecordView> load_record(store::Iterator& it, BytesView key) {
+  ASPEN_TRY(const BytesView row, naming(key, it.load()));
+  return layout::decode_record(row);
+}
+
+// Nothing if it is newer than the revision.
+Result<std::optional<Record>> current_record(const store::Reader& rows, layout::Generation generation,
+                                             BytesView key, uint64_t revision) {
+  ASPEN_TRY(store::RowPtr row, naming(key, rows.find_outline(layout::record_key(generation, key))));
+  if (!row) return std::nullopt;
+  ASPEN_TRY(const layout::RecordHead head, layout::decode_record_head(row->value()));
+  if (head.mod_revision > revision) return std::nullopt;
+  ASPEN_TRY(row, naming(key, rows.fill(std::move(row))));
+  ASPEN_TRY(const RecordView record, layout::decode_record(row->value()));
+  return record.copy();
 }
 
 // The row of the highest mod revision that is not above this one, if it was right then.
 Result<std::optional<Record>> past_record(store::Iterator& it, layout::Generation generation, BytesView key,
-                                          uint64_t revision) {
+                                          uint64_t revision, bool keys_only) {
   const Bytes first = layout::history_key(generation, key, 0);
   it.seek_for_prev(layout::history_key(generation, key, revision));
   for (auto at = it.stopped_at(); at && *at >= first; at = it.stopped_at()) it.seek_for_prev(*at);
   if (!it.valid()) ASPEN_CHECK(it.status());
   if (!it.valid() || it.key() < first) return std::nullopt;
-  ASPEN_TRY(layout::HistoryRow row, layout::decode_history(it.value()));
-  const bool ended = ASPEN_MUTANT("kv-read-past-the-end") ? row.until < revision : row.until <= revision;
+  ASPEN_TRY(const uint64_t until, layout::decode_history_end(it.value()));
+  const bool ended = ASPEN_MUTANT("kv-read-past-the-end") ? until < revision : until <= revision;
   if (ended) return std::nullopt;
+  if (keys_only) {
+    ASPEN_TRY(const layout::RecordHead head, layout::decode_history_head(it.value()));
+    return without_value(head);
+  }
+  ASPEN_TRY(const BytesView whole, naming(key, it.load()));
+  ASPEN_TRY(layout::HistoryRow row, layout::decode_history(whole));
   return row.record.copy();
 }
 
@@ -59,23 +89,18 @@ std::optional<Bytes> superseded_row(BytesView row_key) {
 
 Result<std::optional<Record>> record_at(const store::Reader& rows, layout::Generation generation,
                                         BytesView key, uint64_t revision) {
-  ASPEN_TRY(std::optional<Bytes> row, rows.get(layout::record_key(generation, key)));
-  if (row) {
-    ASPEN_TRY(RecordView record, layout::decode_record(*row));
-    if (record.mod_revision <= revision) return record.copy();
-  }
+  ASPEN_TRY(std::optional<Record> current, current_record(rows, generation, key, revision));
+  if (current) return current;
   std::unique_ptr<store::Iterator> it = iterate_history(rows, generation, key);
-  return past_record(*it, generation, key, revision);
+  return past_record(*it, generation, key, revision, false);
 }
 
 Result<Record> record_put_at(const store::Reader& rows, layout::Generation generation, BytesView key,
                              uint64_t revision) {
-  ASPEN_TRY(std::optional<Bytes> row, rows.get(layout::record_key(generation, key)));
-  if (row) {
-    ASPEN_TRY(RecordView record, layout::decode_record(*row));
-    if (record.mod_revision == revision) return record.copy();
-  }
-  ASPEN_TRY(row, rows.get(layout::history_key(generation, key, revision)));
+  ASPEN_TRY(std::optional<Record> current, current_record(rows, generation, key, revision));
+  if (current && current->mod_revision == revision) return *std::move(current);
+  ASPEN_TRY(const std::optional<Bytes> row,
+            naming(key, rows.get(layout::history_key(generation, key, revision))));
   if (!row) return fail(Code::CORRUPT, "no record of a key that revision {} put", revision);
   ASPEN_TRY(layout::HistoryRow past, layout::decode_history(*row));
   return past.record.copy();
@@ -89,8 +114,8 @@ Result<bool> superseded_since(const store::Reader& rows, layout::Generation gene
     ASPEN_CHECK(it->status());
     return false;
   }
-  ASPEN_TRY(layout::HistoryRow row, layout::decode_history(it->value()));
-  return row.until > revision;
+  ASPEN_TRY(const uint64_t until, layout::decode_history_end(it->value()));
+  return until > revision;
 }
 
 RecordsAt::RecordsAt(const store::Reader& rows, layout::Generation generation, const RangeRequest& request,
@@ -101,6 +126,7 @@ RecordsAt::RecordsAt(const store::Reader& rows, layout::Generation generation, c
       revision_(request.revision),
       keys_max_(patience.keys_max) {
   auto place = [this](store::Iterator& it, const Bytes& start, const Bytes& end) {
+    it.skip_values();
     if (!reverse_) return it.seek(start);
     it.seek_for_prev(end);
     if (it.valid() && it.key() >= end) it.prev();
@@ -163,11 +189,17 @@ Result<bool> RecordsAt::newest(KeyRecord& entry) {
     ASPEN_CHECK(check_end(*now_, now_start_, now_end_));
     return false;
   }
-  ASPEN_TRY(RecordView record, layout::decode_record(now_->value()));
   entry.key.assign(now_->key().substr(layout::kRecordsPrefixBytes));
+  if (keys_only_) {
+    ASPEN_TRY(const layout::RecordHead head, layout::decode_record_head(now_->value()));
+    bytes_read_ += entry.key.size() + head.value_size;
+    entry.record = without_value(head);
+    return taken_ = true;
+  }
+  ASPEN_TRY(const RecordView record, load_record(*now_, entry.key));
   bytes_read_ += entry.key.size() + record.value.size();
   Bytes value = std::move(entry.record.value);
-  value.assign(keys_only_ ? BytesView() : record.value);
+  value.assign(record.value);
   entry.record = {std::move(value), record.create_revision, record.mod_revision, record.version,
                   record.lease};
   taken_ = true;
@@ -199,9 +231,13 @@ Result<std::optional<KeyRecord>> RecordsAt::at_revision() {
     Bytes key(now_first ? now_key : BytesView(past.key));
     std::optional<Record> found;
     if (now_first) {
-      ASPEN_TRY(RecordView record, layout::decode_record(now_->value()));
-      bytes_read_ += record.value.size();
-      if (record.mod_revision <= revision_) found = record.copy();
+      ASPEN_TRY(const layout::RecordHead head, layout::decode_record_head(now_->value()));
+      if (head.mod_revision <= revision_) found = without_value(head);
+      if (found && !keys_only_) {
+        ASPEN_TRY(const RecordView record, load_record(*now_, key));
+        found->value = record.value;
+      }
+      bytes_read_ += head.value_size;
       reverse_ ? now_->prev() : now_->next();
     }
     if (past_first) {
@@ -216,13 +252,12 @@ Result<std::optional<KeyRecord>> RecordsAt::at_revision() {
       if (tired_) return std::nullopt;
       continue;
     }
-    if (keys_only_) found->value.clear();
     return KeyRecord{std::move(key), *std::move(found)};
   }
 }
 
 Result<std::optional<Record>> RecordsAt::pass_history(BytesView key) {
-  ASPEN_TRY(std::optional<Record> found, past_record(*past_, generation_, key, revision_));
+  ASPEN_TRY(std::optional<Record> found, past_record(*past_, generation_, key, revision_, keys_only_));
   if (reverse_) {
     past_->seek_for_prev(layout::history_key(generation_, key, 0));
   } else {

@@ -39,7 +39,7 @@ class RecordsAt {
   // The same into an entry whose buffers are reused; false for none.
   Result<bool> next(KeyRecord& entry);
   bool tired() const { return tired_; }
-  // Of all records that were read for it, with the values that are left out.
+  // Of the records that it has passed, with the values that were not read.
   size_t bytes_read() const { return bytes_read_; }
 
  private:
@@ -79,18 +79,17 @@ Result<> each_superseded(const store::Reader& rows, layout::Generation generatio
   const Bytes last = end.empty() ? prefix_end(layout::rows_prefix(generation, layout::RowKind::history))
                                  : layout::history_bound(generation, end);
   std::unique_ptr<store::Iterator> it = rows.iterate_range(layout::history_bound(generation, start), last);
+  it->skip_values();
   it->seek(layout::history_bound(generation, start));
   while (it->valid() && it->key() < last) {
     ASPEN_TRY(layout::RowName name, layout::parse_row_name(it->key().substr(layout::kGenerationBytes)));
-    ASPEN_TRY(layout::HistoryRow row, layout::decode_history(it->value()));
-    uint64_t until = row.until;
+    ASPEN_TRY(uint64_t until, layout::decode_history_end(it->value()));
     const Bytes key_last = layout::history_key(generation, name.key, UINT64_MAX);
     it->next();
     if (it->valid() && it->key() < key_last) {  // the key has more of them, of which the latest tells
       it->seek_for_prev(key_last);
       if (!it->valid()) break;
-      ASPEN_TRY(row, layout::decode_history(it->value()));
-      until = row.until;
+      ASPEN_TRY(until, layout::decode_history_end(it->value()));
       it->seek(key_last);
     }
     if (until <= compacted) continue;

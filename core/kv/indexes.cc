@@ -133,6 +133,24 @@ bool Indexes::Declared::has_entries_of(BytesView key) const {
   return index.state == Index::State::building && key < index.cursor;
 }
 
+bool Indexes::have_entries_of(BytesView key) const {
+  return std::ranges::any_of(declared_, [key](const auto& item) { return item.second.has_entries_of(key); });
+}
+
+Result<> Indexes::erase_entries_of(BytesView key, uint32_t generation, Overlay& rows) const {
+  for (const auto& [id, declared] : declared_) {
+    if (!declared.has_entries_of(key)) continue;
+    const Bytes prefix = layout::index_entry_key(generation, id, {});
+    const std::unique_ptr<store::Iterator> it = rows.iterate_prefix(prefix);
+    for (it->seek(prefix); it->valid() && it->key().starts_with(prefix); it->next()) {
+      ASPEN_TRY(const IndexEntryView entry, parse_index_entry(it->key().substr(prefix.size())));
+      if (entry.key == key) rows.erase(it->key());
+    }
+    ASPEN_CHECK(it->status());
+  }
+  return {};
+}
+
 size_t Indexes::maintain(BytesView key, std::optional<BytesView> before, std::optional<BytesView> after,
                          uint32_t generation, Overlay& rows) const {
   if (before == after) return 0;

@@ -100,6 +100,9 @@ class Indexes {
   // changed.
   size_t maintain(BytesView key, std::optional<BytesView> before, std::optional<BytesView> after,
                   uint32_t generation, Overlay& rows) const;
+  bool have_entries_of(BytesView key) const;
+  // For a key whose value is lost. It reads the whole of each index that covers the key.
+  Result<> erase_entries_of(BytesView key, uint32_t generation, Overlay& rows) const;
 
  private:
   struct Declared {

@@ -50,6 +50,13 @@ Result<> finish_row(wire::Reader& reader, const char* what) {
   return {};
 }
 
+Result<RecordHead> read_record_head(wire::Reader& reader) {
+  const RecordHead head{reader.u64(), reader.u64(), reader.u64(), reader.u64(),
+                        reader.u64_max(limits::kValueBytesMax, "value")};
+  if (!reader.ok()) return fail(Code::CORRUPT, "stored record without a valid beginning");
+  return head;
+}
+
 }  // namespace
 
 void encode_owner(wire::Writer& writer, const NodeId& owner) {
@@ -515,6 +522,24 @@ Result<IndexRow> decode_index(BytesView bytes) {
     index.cut_from.reset();
   ASPEN_CHECK(finish_row(reader, "index"));
   return index;
+}
+
+Result<RecordHead> decode_record_head(BytesView bytes) {
+  wire::Reader reader(bytes);
+  return read_record_head(reader);
+}
+
+Result<RecordHead> decode_history_head(BytesView bytes) {
+  wire::Reader reader(bytes);
+  (void)reader.u64();
+  return read_record_head(reader);
+}
+
+Result<uint64_t> decode_history_end(BytesView bytes) {
+  wire::Reader reader(bytes);
+  const uint64_t until = reader.u64();
+  if (!reader.ok()) return fail(Code::CORRUPT, "stored history without a valid beginning");
+  return until;
 }
 
 Result<RecordView> decode_record(BytesView bytes) {

@@ -1,6 +1,7 @@
 // How the state lies in its Store: which keys there are and what their values hold.
 //
 //   0x00                               head: format version, generation, what the last restore stood for
+//   0x00 0x00                          audit: what this copy knows of itself (audit.h); no part of the state
 //   generation, 0x00                   progress: applied index, time of that entry, compacted revision
 //   generation, 0x01, key              record
 //   generation, 0x02, session, slot    session: counter, last use, acknowledged below, replies by sequence
@@ -100,6 +101,15 @@ struct Progress {
   WallNs time = 0;
   uint64_t compacted = 0;  // the oldest revision that can be read
   uint32_t cluster_version = kClusterVersionFirst;
+};
+
+// What the first store::kValueHeadBytes of a record's row say.
+struct RecordHead {
+  uint64_t create_revision = 0;
+  uint64_t mod_revision = 0;  // 0 when it does not exist
+  uint64_t version = 0;
+  LeaseId lease = 0;
+  size_t value_size = 0;
 };
 
 // A record that is no more the current one.
@@ -235,6 +245,10 @@ Result<Head> decode_head(BytesView bytes);
 Result<Progress> decode_progress(BytesView bytes);
 Result<SessionRow> decode_session(BytesView bytes);
 Result<RecordView> decode_record(BytesView bytes);
+// These three also take an outline (store/store.h).
+Result<RecordHead> decode_record_head(BytesView bytes);
+Result<RecordHead> decode_history_head(BytesView bytes);
+Result<uint64_t> decode_history_end(BytesView bytes);  // HistoryRow::until
 // The views are into the bytes.
 Result<HistoryRow> decode_history(BytesView bytes);
 Result<ChangeRow> decode_changes(BytesView bytes);

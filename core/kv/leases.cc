@@ -39,7 +39,7 @@ Result<uint64_t> end_lease(Revision& revision, LeaseId id, const layout::LeaseRo
   ASPEN_TRY(std::vector<Bytes> keys, attached_keys(revision.rows(), revision.generation(), id, lease, {}));
   if (ASPEN_MUTANT("kv-expired-lease-keeps-a-key") && !keys.empty()) keys.pop_back();
   for (const Bytes& key : keys) {
-    ASPEN_TRY(Found found, revision.find(key));
+    ASPEN_TRY(Found found, revision.find_head(key));
     if (found.lease != id) return fail(Code::CORRUPT, "lease {} has a key that is not its own", id);
     ASPEN_CHECK(revision.erase(key, std::move(found)));
   }

@@ -13,6 +13,10 @@ Result<store::RowPtr> Overlay::find(BytesView key) const {
   return store::RowPtr(changed);
 }
 
+Result<store::RowPtr> Overlay::find_outline(BytesView key) const {
+  return changes_.find(key) != nullptr ? find(key) : before_.find_outline(key);
+}
+
 std::unique_ptr<store::Iterator> Overlay::iterate() const {
   return store::iterate_over({changes_}, before_.iterate());
 }

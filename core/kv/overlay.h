@@ -24,6 +24,9 @@ class Overlay final : public store::Reader {
   explicit Overlay(const store::Reader& before) : before_(before) {}
 
   Result<store::RowPtr> find(BytesView key) const override;
+  // Only history rows are written with outlines, and commands read only their beginnings.
+  Result<store::RowPtr> find_outline(BytesView key) const override;
+  Result<store::RowPtr> fill(store::RowPtr row) const override { return before_.fill(std::move(row)); }
   std::unique_ptr<store::Iterator> iterate() const override;
   // It never stops, so that all replicas see the same.
   std::unique_ptr<store::Iterator> scan(const store::KeyRange& range, size_t marks_max) const override;

@@ -24,18 +24,18 @@ Step some(uint64_t rows_max) {
 Result<> count_some(const Revision& revision, Quota& quota, Step step) {
   const Bytes from = std::max(std::exchange(quota.cursor, {}), quota.prefix);
   size_t rows = 0, bytes = 0;
-  return for_each_record(revision.rows(), revision.generation(), from, prefix_end(quota.prefix),
-                         [&](BytesView key, const RecordView& record) -> Result<bool> {
-                           if (rows == step.rows_max || (rows > 0 && bytes >= step.bytes_max)) {
-                             quota.cursor = key;
-                             return false;
-                           }
-                           ++rows;
-                           bytes += key.size() + record.value.size();
-                           quota.bytes += key.size() + record.value.size();
-                           ++quota.keys;
-                           return true;
-                         });
+  return for_each_head(revision.rows(), revision.generation(), from, prefix_end(quota.prefix),
+                       [&](BytesView key, const layout::RecordHead& record) -> Result<bool> {
+                         if (rows == step.rows_max || (rows > 0 && bytes >= step.bytes_max)) {
+                           quota.cursor = key;
+                           return false;
+                         }
+                         ++rows;
+                         bytes += key.size() + record.value_size;
+                         quota.bytes += key.size() + record.value_size;
+                         ++quota.keys;
+                         return true;
+                       });
 }
 
 // Likewise for the rows of the system keyspace, once the keys are counted.

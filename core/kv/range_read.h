@@ -56,4 +56,20 @@ Result<> for_each_record(const store::Reader& rows, layout::Generation generatio
   return it->status();
 }
 
+// The same with each record's layout::RecordHead. It reads no large value.
+template <typename Each>
+Result<> for_each_head(const store::Reader& rows, layout::Generation generation, BytesView start,
+                       BytesView end, Each each) {
+  const Bytes prefix = layout::records_prefix(generation);
+  const Bytes last = end.empty() ? prefix_end(prefix) : Bytes(prefix).append(end);
+  std::unique_ptr<store::Iterator> it = rows.iterate_range(Bytes(prefix).append(start), last);
+  it->skip_values();
+  for (it->seek(Bytes(prefix).append(start)); it->valid() && it->key() < last; it->next()) {
+    ASPEN_TRY(const layout::RecordHead head, layout::decode_record_head(it->value()));
+    ASPEN_TRY(const bool on, each(it->key().substr(layout::kRecordsPrefixBytes), head));
+    if (!on) return {};
+  }
+  return it->status();
+}
+
 }  // namespace aspen::kv

@@ -7,20 +7,32 @@
 #include "core/kv/index_limits.h"
 #include "core/kv/leases.h"
 #include "core/kv/limits.h"
+#include "core/kv/lost_keys.h"
 
 namespace aspen::kv {
 
 Result<Found> Revision::find(BytesView key) const {
+  return find(key, true);
+}
+
+// The values of the system keyspace say what quotas count.
+Result<Found> Revision::find_head(BytesView key) const {
+  return find(key, generation_.keyspace == Keyspace::system);
+}
+
+Result<Found> Revision::find(BytesView key, bool with_value) const {
   Found found;
   found.row_key = layout::record_key(generation_, key);
-  ASPEN_TRY(found.row, rows_.find(found.row_key));
+  ASPEN_TRY(found.row,
+            naming(key, with_value ? rows_.find(found.row_key) : rows_.find_outline(found.row_key)));
   if (!found.exists()) return found;
-  ASPEN_TRY(RecordView record, layout::decode_record(found.row->value()));
+  if (with_value) ASPEN_CHECK(layout::decode_record(found.row->value()));
+  ASPEN_TRY(const layout::RecordHead record, layout::decode_record_head(found.row->value()));
   found.create_revision = record.create_revision;
   found.mod_revision = record.mod_revision;
   found.version = record.version;
   found.lease = record.lease;
-  found.value_size = record.value.size();
+  found.value_size = record.value_size;
   return found;
 }
 
@@ -149,9 +161,12 @@ Result<ChangeSet> Revision::finish(bool with_records) {
 }
 
 Result<> Revision::finish(BytesView key, const Change& change, layout::ChangeRow& row, Totals& totals) {
-  RecordView before;
+  layout::RecordHead before;
+  if (change.exists) digest_ += record_digest(generation_.keyspace, key, index_);
   if (change.before) {
-    ASPEN_TRY(before, layout::decode_record(change.before->value()));
+    ASPEN_TRY(before, layout::decode_record_head(change.before->value()));
+    digest_ -= record_digest(generation_.keyspace, key, before.mod_revision);
+    superseded_bytes_ += key.size() + before.value_size;
     forgot_ |= forgets_;
     if (!forgets_ && (change.exists || !ASPEN_MUTANT("kv-history-misses-erased"))) {
       rows_.change(layout::history_row(layout::history_key(generation_, key, before.mod_revision), index_,
@@ -162,13 +177,13 @@ Result<> Revision::finish(BytesView key, const Change& change, layout::ChangeRow
 
   finish_attachment(key, change, before, totals);
   if (generation_.keyspace == Keyspace::system && !ASPEN_MUTANT("kv-system-keys-in-quotas")) return {};
-  if (!indexes_.empty()) ASPEN_CHECK(finish_indexes(key, change, before));
+  if (indexes_.have_entries_of(key)) ASPEN_CHECK(finish_indexes(key, change));
   if (quotas_.empty()) return {};
   const auto key_size = static_cast<int64_t>(key.size());
   Quotas::Growth growth;
   if (change.exists) growth = {key_size + static_cast<int64_t>(change.value_size), 1};
   if (change.before) {
-    growth.bytes -= key_size + static_cast<int64_t>(before.value.size());
+    growth.bytes -= key_size + static_cast<int64_t>(before.value_size);
     --growth.keys;
   }
   if (change.exists && change.before && ASPEN_MUTANT("kv-quota-misses-overwrites")) return {};
@@ -176,11 +191,11 @@ Result<> Revision::finish(BytesView key, const Change& change, layout::ChangeRow
   return {};
 }
 
-void Revision::finish_attachment(BytesView key, const Change& change, const RecordView& before,
+void Revision::finish_attachment(BytesView key, const Change& change, const layout::RecordHead& before,
                                  Totals& totals) {
   const LeaseId lease = change.exists ? change.lease : 0;
   const auto key_size = static_cast<int64_t>(key.size());
-  const auto old_size = static_cast<int64_t>(before.value.size());
+  const auto old_size = static_cast<int64_t>(before.value_size);
   const auto new_size = static_cast<int64_t>(change.value_size);
   // Only a put lease is granted by the revision that puts its key.
   const bool was_own_key = before.lease != 0 && before.lease == before.mod_revision;
@@ -206,9 +221,19 @@ void Revision::finish_attachment(BytesView key, const Change& change, const Reco
   }
 }
 
-Result<> Revision::finish_indexes(BytesView key, const Change& change, const RecordView& before) {
+Result<> Revision::finish_indexes(BytesView key, const Change& change) {
+  // One key can always change, and a lease can always end.
+  const bool is_unlimited = changes_.size() == 1 || !ended_leases_.empty();
   std::optional<BytesView> old, now;
-  if (change.before) old = before.value;
+  const Result<store::RowPtr> before = naming(key, rows_.fill(change.before));
+  if (!before) {
+    // This erases the same entries as a replica that has the value, but it cannot count them alike.
+    if (before.error().code != Code::CORRUPT || !is_unlimited) return std::unexpected(before.error());
+    ASPEN_CHECK(indexes_.erase_entries_of(key, generation_.number, rows_));
+  } else if (*before) {
+    ASPEN_TRY(const RecordView record, layout::decode_record((*before)->value()));
+    old = record.value;
+  }
   Found found;
   if (change.exists) {
     ASPEN_TRY(found, find(key));
@@ -216,8 +241,7 @@ Result<> Revision::finish_indexes(BytesView key, const Change& change, const Rec
   }
   const size_t changed = indexes_.maintain(key, old, now, generation_.number, rows_);
   index_changes_ += changed - std::min(changed, limits::kIndexChangesFree);
-  // One key can always change, and a lease can always end.
-  if (index_changes_ <= limits::kIndexChangesMax || changes_.size() == 1 || !ended_leases_.empty()) return {};
+  if (index_changes_ <= limits::kIndexChangesMax || is_unlimited) return {};
   return refuse(Code::LIMIT_EXCEEDED, "the transaction changes more than {} index entries; do it in several",
                 limits::kIndexChangesMax);
 }
@@ -270,8 +294,11 @@ Result<ChangeSet> Revision::events() const {
     event.kind = change.exists ? Event::Kind::put : Event::Kind::erase;
     event.key = key;
     if (change.before) {
-      ASPEN_TRY(RecordView before, layout::decode_record(change.before->value()));
-      event.previous = before.copy();
+      // A watcher can read a large value from the history, if there is one.
+      const store::RowPtr row = forgets_ ? rows_.fill(change.before).value_or(change.before) : change.before;
+      const Result<RecordView> before = layout::decode_record(row->value());
+      if (before) event.previous = before->copy();
+      set.lacks_previous |= !before;
     }
     if (change.exists) {
       ASPEN_TRY(Found now, find(key));

@@ -17,6 +17,7 @@
 #include <map>
 #include <set>
 
+#include "core/kv/audit.h"
 #include "core/kv/change.h"
 #include "core/kv/indexes.h"
 #include "core/kv/key_ranges.h"
@@ -56,7 +57,9 @@ class Revision {
   Overlay& rows() { return rows_; }
 
   Result<Found> find(BytesView key) const;
-  // Requires: `found` is what find() says now. Erasing what does not exist changes nothing.
+  // The same, but a large value may stay unread. Then Found::value() and copy() must not be used.
+  Result<Found> find_head(BytesView key) const;
+  // Requires: `found` is what one of those says now. Erasing what does not exist changes nothing.
   Result<> put(BytesView key, Found found, BytesView value, LeaseId lease);
   Result<> erase(BytesView key, Found found);
   // Whether the key, or one in the range (an empty end: no end), is not as it was before the command.
@@ -102,6 +105,10 @@ class Revision {
   // not allow.
   Result<ChangeSet> finish(bool with_records);
 
+  // Requires: finish() has succeeded. What it adds to the Audit's digest, and to the history's bytes.
+  uint64_t digest() const { return digest_; }
+  uint64_t superseded_bytes() const { return superseded_bytes_; }
+
   template <typename... Args>
   std::unexpected<Error> refuse(Code code, fmt::format_string<Args...> format, Args&&... args) {
     return refuse(Error(code, fmt::format(format, std::forward<Args>(args)...)));
@@ -114,7 +121,7 @@ class Revision {
 
  private:
   struct Change {
-    store::RowPtr before;  // null: there was none
+    store::RowPtr before;  // null: there was none; it may be an outline
     bool exists = false;   // now
     size_t value_size = 0;
     LeaseId lease = 0;
@@ -132,12 +139,14 @@ class Revision {
     Quotas::Growths quotas;
   };
 
+  Result<Found> find(BytesView key, bool with_value) const;
   // Notes that the key changes, as what it was when it is the first time.
   Result<Change*> note(BytesView key, Found& found);
   Result<> check_lease(LeaseId lease, BytesView key);
   Result<> finish(BytesView key, const Change& change, layout::ChangeRow& row, Totals& totals);
-  Result<> finish_indexes(BytesView key, const Change& change, const RecordView& before);
-  void finish_attachment(BytesView key, const Change& change, const RecordView& before, Totals& totals);
+  Result<> finish_indexes(BytesView key, const Change& change);
+  void finish_attachment(BytesView key, const Change& change, const layout::RecordHead& before,
+                         Totals& totals);
   Result<> finish_leases(const Totals& totals);
   Result<> finish_quotas(const Totals& totals);
   Result<ChangeSet> events() const;
@@ -155,6 +164,8 @@ class Revision {
   EndedLeases ended_leases_;
   bool has_put_lease_ = false;
   size_t index_changes_ = 0;
+  uint64_t digest_ = 0;
+  uint64_t superseded_bytes_ = 0;
   Quotas::Growths charged_;
   Refusal refusal_ = Refusal::never;
   bool refused_ = false;

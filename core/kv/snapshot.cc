@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "core/base/mutant.h"
+#include "core/kv/audit.h"
+#include "core/kv/history.h"
 #include "core/kv/index_limits.h"
 #include "core/kv/layout.h"
 #include "core/kv/limits.h"
@@ -92,12 +94,14 @@ Result<> check_row(BytesView key, BytesView value, uint64_t& compacted) {
 
 }  // namespace
 
-SnapshotSource::SnapshotSource(std::unique_ptr<store::Reader> reader, uint32_t generation, size_t chunk_bytes)
+SnapshotSource::SnapshotSource(std::shared_ptr<const store::Reader> reader, uint32_t generation,
+                               size_t chunk_bytes)
     : reader_(std::move(reader)),
       it_(reader_->iterate()),
       prefix_(layout::generation_prefix(generation)),
       end_(layout::generation_prefix(generation + 1)),
       chunk_bytes_(chunk_bytes) {
+  it_->skip_values();
   it_->seek(prefix_);
 }
 
@@ -111,6 +115,7 @@ Result<uint64_t> SnapshotSource::seek(uint64_t chunk) {
   previous_ = place.previous;
   sequence_ = place.sequence;
   rows_ = place.rows;
+  digest_ = place.digest;
   ended_ = false;
   std::erase_if(places_, [&](const Place& kept) { return kept.sequence >= place.sequence; });
   return sequence_;
@@ -118,7 +123,7 @@ Result<uint64_t> SnapshotSource::seek(uint64_t chunk) {
 
 Result<Bytes> SnapshotSource::next() {
   if (ended_) return Bytes();
-  places_.push_back({sequence_, it_->valid() ? Bytes(it_->key()) : end_, previous_, rows_});
+  places_.push_back({sequence_, it_->valid() ? Bytes(it_->key()) : end_, previous_, rows_, digest_});
   if (places_.size() > kPlacesMax) places_.pop_front();
   wire::Writer encoded;
   uint64_t rows = 0;
@@ -129,6 +134,7 @@ Result<Bytes> SnapshotSource::next() {
   ASPEN_CHECK(it_->status());
   rows_ += rows;
   if (rows > 0) return seal(false, rows, encoded.view());
+  ASPEN_CHECK(check_digest(expected_digest_, digest_));
   ended_ = true;
   return seal(true, rows_, {});
 }
@@ -143,11 +149,19 @@ Result<bool> SnapshotSource::encode_row(wire::Writer& out) {
   if (name.kind == layout::RowKind::progress) {
     ASPEN_TRY(layout::Progress progress, layout::decode_progress(it_->value()));
     compacted_ = progress.compacted;
+    ASPEN_TRY(const Audit audit, Audit::load(*reader_, progress.applied));
+    expected_digest_ = audit.digest();
   }
-  ASPEN_TRY(bool counting, counts(name, it_->value(), compacted_));
+  const bool counting = !is_obsolete(it_->key(), it_->value(), compacted_);
   if (counting) {
+    ASPEN_TRY(const BytesView value, it_->load());
+    ASPEN_CHECK(counts(name, value, compacted_));
+    if (name.kind == layout::RowKind::record) {
+      ASPEN_TRY(const RecordView record, layout::decode_record(value));
+      digest_ += record_digest(name.keyspace, name.record, record.mod_revision);
+    }
     out.bytes(key);
-    out.bytes(it_->value());
+    out.bytes(value);
   }
   it_->next();
   return counting;
@@ -159,7 +173,8 @@ Result<> SnapshotSource::encode_session(SessionId id, wire::Writer& out) {
   const BytesView rows = BytesView(key).substr(0, key.size() - layout::kSlotBytes);
   for (; it_->valid() && it_->key().starts_with(rows); it_->next()) {
     ASPEN_TRY(layout::RowName name, layout::parse_row_name(it_->key().substr(prefix_.size())));
-    ASPEN_TRY(layout::SessionRow row, layout::decode_session(it_->value()));
+    ASPEN_TRY(const BytesView value, it_->load());
+    ASPEN_TRY(layout::SessionRow row, layout::decode_session(value));
     ASPEN_CHECK(session.add_row(name.slot, row));
   }
   ASPEN_CHECK(it_->status());

@@ -27,7 +27,8 @@ namespace aspen::kv {
 class SnapshotSource final : public raft::SnapshotSource {
  public:
   // A chunk ends with the row that makes it `chunk_bytes` long.
-  SnapshotSource(std::unique_ptr<store::Reader> reader, uint32_t generation, size_t chunk_bytes);
+  SnapshotSource(std::shared_ptr<const store::Reader> reader, uint32_t generation, size_t chunk_bytes);
+  // Errors: CORRUPT, also in place of the last chunk if the records do not match their digest (audit.h); IO.
   Result<Bytes> next() override;
   // Goes back to any of the last kPlacesMax chunks that were made; to one before those from the beginning.
   Result<uint64_t> seek(uint64_t chunk) override;
@@ -41,6 +42,7 @@ class SnapshotSource final : public raft::SnapshotSource {
     Bytes key;  // of the first row that may be in it
     Hash previous{};
     uint64_t rows = 0;  // in the chunks before it
+    uint64_t digest = 0;
   };
 
   // Writes the row at the cursor, unless it does not count, and moves on. Whether it did.
@@ -48,7 +50,7 @@ class SnapshotSource final : public raft::SnapshotSource {
   Result<> encode_session(SessionId id, wire::Writer& out);
   Bytes seal(bool last, uint64_t rows, BytesView encoded_rows);
 
-  std::unique_ptr<store::Reader> reader_;
+  std::shared_ptr<const store::Reader> reader_;
   std::unique_ptr<store::Iterator> it_;  // after reader_: goes first
   const Bytes prefix_;
   const Bytes end_;  // the next generation's
@@ -56,7 +58,9 @@ class SnapshotSource final : public raft::SnapshotSource {
   Hash previous_{};
   uint64_t sequence_ = 0;
   uint64_t rows_ = 0;
+  uint64_t digest_ = 0;
   uint64_t compacted_ = 0;  // as the first row says
+  std::optional<uint64_t> expected_digest_;
   std::deque<Place> places_;
   bool ended_ = false;
 };

@@ -4,6 +4,7 @@
 
 #include "core/kv/derived_rows.h"
 #include "core/kv/layout.h"
+#include "core/kv/lost_keys.h"
 #include "core/raft/limits.h"
 
 namespace aspen::kv {
@@ -126,18 +127,23 @@ Result<StoreContents> scan_store(std::unique_ptr<store::Reader> store, const std
   ASPEN_TRY(std::optional<Bytes> row, store->get(layout::head_key()));
   if (!row) return fail(Code::NOT_FOUND, "the store holds no key-value state");
   ASPEN_TRY(layout::Head head, layout::decode_head(*row));
-  const store::Reader& rows = *store;  // as long as the source lives
+  const std::shared_ptr<const store::Reader> rows = std::move(store);
   // As StateMachine::fingerprint has them.
-  SnapshotSource source(std::move(store), head.generation, limits::kSnapshotChunkBytes);
+  SnapshotSource source(rows, head.generation, limits::kSnapshotChunkBytes);
   SnapshotScan scan;
   for (;;) {
     if (stop()) return fail(Code::CANCELLED, "the check was cancelled");
-    ASPEN_TRY(Bytes chunk, source.next());
-    if (chunk.empty()) break;
-    ASPEN_CHECK(scan.add(chunk));
+    Result<Bytes> chunk = source.next();
+    if (!chunk && chunk.error().code == Code::CORRUPT) {
+      const Losses lost = find_losses(rows, head.generation, UINT64_MAX).value_or(Losses());
+      if (lost.count() > 0) chunk.error().message += "; the damaged keys are " + lost.describe();
+    }
+    if (!chunk) return forward_error(std::move(chunk));
+    if (chunk->empty()) break;
+    ASPEN_CHECK(scan.add(*chunk));
   }
   ASPEN_TRY(SnapshotContents contents, scan.finish());
-  ASPEN_TRY(std::vector<Error> problems, check_derived_rows(rows, head.generation, stop));
+  ASPEN_TRY(std::vector<Error> problems, check_derived_rows(*rows, head.generation, stop));
   return StoreContents{contents, head.restored, std::move(problems)};
 }
 

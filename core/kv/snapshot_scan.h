@@ -47,6 +47,9 @@ class SnapshotScan {
   // Errors: CORRUPT when the last chunk has not come.
   Result<SnapshotContents> finish() const;
 
+  // Requires: a chunk was added.
+  raft::Index applied() const { return contents_.applied; }
+
   // Sees each key of the system keyspace, with the time of the state. Its error is add()'s.
   std::function<Result<>(BytesView key, BytesView value, WallNs time)> on_system_key;
 

@@ -2,6 +2,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/buggify.h"
+#include "core/base/loss.h"
 #include "core/base/mutant.h"
 #include "core/kv/evaluator.h"
 #include "core/kv/extension.h"
@@ -11,6 +12,7 @@
 #include "core/kv/index_omissions.h"
 #include "core/kv/layout.h"
 #include "core/kv/limits.h"
+#include "core/kv/lost_keys.h"
 #include "core/kv/overlay.h"
 #include "core/kv/quota_commands.h"
 #include "core/kv/range_limits.h"
@@ -83,6 +85,8 @@ struct StateMachine::Span {
   Revision* revision = nullptr;
   WallNs now = 0;
   uint64_t objects_bytes_max = 0;
+  uint64_t digest = 0;
+  bool has_finished = false;       // one of its revisions, which cannot be taken back
   std::optional<Revision> system;  // what the steps of a user's transaction change
 };
 
@@ -95,10 +99,12 @@ class StateMachine::Sink final : public raft::SnapshotSink {
   Sink(StateMachine& machine, const raft::SnapshotMeta& meta, uint32_t generation, Of of,
        SnapshotParser::Place begin = {})
       : machine_(machine),
+        store_(machine.store_),
         meta_(meta),
         generation_(generation),
         prefix_(layout::generation_prefix(generation)),
         of_(of),
+        digest_(begin.sequence == 0 ? std::optional<uint64_t>(0) : std::nullopt),
         parser_(std::move(begin)) {}
 
   ~Sink() override {
@@ -106,27 +112,26 @@ class StateMachine::Sink final : public raft::SnapshotSink {
     store::Batch batch;
     batch.erase_range(prefix_, layout::generation_prefix(generation_ + 1));
     // Should it fail, the next open() erases what is left.
-    (void)machine_.store_->write(std::move(batch), store::Sync::no);
+    (void)store_->write(std::move(batch), store::Sync::no);
   }
 
   Result<> write(BytesView chunk) override {
     // The store would keep all of it in memory.
-    if (!ASPEN_MUTANT("kv-restore-fills-the-memory")) ASPEN_CHECK(machine_.store_->check_room());
+    if (!ASPEN_MUTANT("kv-restore-fills-the-memory")) ASPEN_CHECK(store_->check_room());
     machine_.received_bytes_ += chunk.size();
     store::Batch batch;
     ASPEN_CHECK(parser_.parse(chunk, [&](BytesView key, BytesView value) -> Result<> {
       if (ASPEN_MUTANT("kv-snapshot-misses-sessions") && is_session(key)) return {};
       if (of_ == Of::other_store && stays_behind(key)) return {};
       batch.put(prefix_ + Bytes(key), value);
-      return {};
+      return note(key, value);
     }));
     if (of_ == Of::group && !parser_.ended() && !ASPEN_MUTANT("kv-restore-place-not-stored")) {
       batch.put(unfinished_restore_key(generation_), encode(UnfinishedRestore{0, meta_, parser_.place()}));
     }
     // So that a crash meets what an unfinished restore has left.
     bool durable = ASPEN_BUGGIFY("kv-restore-synced");
-    return of_own_disk(
-        machine_.store_->write(std::move(batch), durable ? store::Sync::yes : store::Sync::no));
+    return of_own_disk(store_->write(std::move(batch), durable ? store::Sync::yes : store::Sync::no));
   }
 
   // Whatever it is, it is not the sender's fault; and the chunk was taken, so it cannot be given again.
@@ -141,7 +146,7 @@ class StateMachine::Sink final : public raft::SnapshotSink {
 
   Result<> finish() override {
     ASPEN_CHECK(parser_.finish());
-    store::Store& store = *machine_.store_;
+    store::Store& store = *store_;
     ASPEN_TRY(std::optional<Bytes> row, store.get(layout::progress_key(generation_)));
     if (!row) return fail(Code::CORRUPT, "snapshot: it does not say what it has applied");
     ASPEN_TRY(layout::Progress progress, layout::decode_progress(*row));
@@ -163,6 +168,8 @@ class StateMachine::Sink final : public raft::SnapshotSink {
     store::Batch batch;
     batch.put(layout::head_key(), encode(layout::Head{.generation = generation_, .restored = meta_}));
     batch.put(layout::progress_key(generation_), encode(progress));
+    Audit audit(meta_.index, digest_);
+    audit.store(batch);
     batch.erase(unfinished_restore_key(generation_));
     batch.erase_range(layout::generation_prefix(machine_.generation_),
                       layout::generation_prefix(machine_.generation_ + 1));
@@ -172,6 +179,7 @@ class StateMachine::Sink final : public raft::SnapshotSink {
     }
     machine_.generation_ = generation_;
     machine_.restored_ = meta_;
+    machine_.audit_ = std::move(audit);
     machine_.last_time_ = progress.time;
     machine_.compacted_ = progress.compacted;
     machine_.written_compacted_.store(progress.compacted, std::memory_order_release);
@@ -185,11 +193,25 @@ class StateMachine::Sink final : public raft::SnapshotSink {
   }
 
  private:
+  Result<> note(BytesView key, BytesView value) {
+    ASPEN_TRY(const layout::RowName name, layout::parse_row_name(key));
+    if (name.kind == layout::RowKind::progress) {
+      ASPEN_TRY(const layout::Progress progress, layout::decode_progress(value));
+      if (progress.cluster_version >= kClusterVersionValueFiles) store_->separate_values(superseded_row);
+    }
+    if (name.kind != layout::RowKind::record || !digest_) return {};
+    ASPEN_TRY(const layout::RecordHead head, layout::decode_record_head(value));
+    *digest_ += record_digest(name.keyspace, name.record, head.mod_revision);
+    return {};
+  }
+
   StateMachine& machine_;
+  const std::shared_ptr<store::Store> store_;
   const raft::SnapshotMeta meta_;
   const uint32_t generation_;
   const Bytes prefix_;
   const Of of_;
+  std::optional<uint64_t> digest_;  // unknown if it goes on after a restart
   SnapshotParser parser_;
   bool finished_ = false;
   bool kept_ = false;
@@ -203,6 +225,26 @@ Result<std::unique_ptr<StateMachine>> StateMachine::open(std::unique_ptr<store::
   if (!head) ASPEN_CHECK(machine->create());
   ASPEN_CHECK(machine->load());
   return machine;
+}
+
+std::shared_ptr<store::Store> StateMachine::share_store() const {
+  const std::lock_guard lock(replacing_);
+  return store_;
+}
+
+std::shared_ptr<const store::Reader> StateMachine::rows() const {
+  return {store_->snapshot().release(),
+          [store = store_](const store::Reader* rows) { std::default_delete<const store::Reader>()(rows); }};
+}
+
+Result<bool> StateMachine::replace_store(const std::function<Result<std::unique_ptr<store::Store>>()>& open) {
+  const std::lock_guard lock(replacing_);
+  if (store_.use_count() > 1) return false;
+  prefetched_.reset();
+  store_ = store::open_failed({Code::IO, "the state could not be replaced by its copy"});
+  ASPEN_TRY(store_, open());
+  ASPEN_CHECK(load());
+  return true;
 }
 
 Result<> StateMachine::create() {
@@ -219,7 +261,7 @@ Result<> StateMachine::create() {
 
 Result<> StateMachine::load() {
   ASPEN_TRY(std::optional<Bytes> head_row, store_->get(layout::head_key()));
-  ASPEN_ASSERT(head_row.has_value());
+  if (!head_row) return fail(Code::CORRUPT, "the store holds no key-value state");
   ASPEN_TRY(layout::Head head, layout::decode_head(*head_row));
   generation_ = last_generation_ = head.generation;
   restored_ = head.restored;
@@ -232,6 +274,7 @@ Result<> StateMachine::load() {
   ASPEN_TRY(std::optional<Bytes> progress_row, store_->get(layout::progress_key(generation_)));
   if (!progress_row) return fail(Code::CORRUPT, "the key-value state does not say what it has applied");
   ASPEN_TRY(layout::Progress progress, layout::decode_progress(*progress_row));
+  ASPEN_TRY(audit_, Audit::load(*store_, progress.applied));
   applied_ = progress.applied;
   cluster_version_ = progress.cluster_version;
   last_time_ = progress.time;
@@ -252,6 +295,7 @@ Result<> StateMachine::load() {
 Result<> StateMachine::erase_other_generations() {
   store::Batch batch;
   std::unique_ptr<store::Iterator> it = store_->iterate();
+  it->skip_values();
   auto erase = [&](uint32_t from, const Bytes& end) {
     const Bytes start = layout::generation_prefix(from);
     it->seek(start);
@@ -303,6 +347,7 @@ Result<StateMachine::Stored> StateMachine::store_entries(std::span<const raft::E
     index = entry.index;
     ASPEN_TRY(replies.emplace_back(),
               apply_entry(entry, ahead ? std::move(ahead->commands[i]) : decode(entry), span));
+    audit_.apply(index, std::exchange(span.digest, 0));
   }
   last_time_ = entries.back()->time;
   if (span.lease_time != 0) ASPEN_CHECK(raise_lease_time(span.rows, generation_, span.lease_time));
@@ -315,6 +360,7 @@ Result<StateMachine::Stored> StateMachine::store_entries(std::span<const raft::E
   }
   batch.put(layout::progress_key(generation_),
             encode(layout::Progress{index, last_time_, compacted_, cluster_version_}));
+  audit_.store(batch);
   if (cluster_version_ >= kClusterVersionValueFiles) store_->separate_values(superseded_row);
   // Durable before anybody asked for it: nothing is lost by that.
   bool durable = ASPEN_BUGGIFY("kv-apply-synced");
@@ -382,6 +428,7 @@ Result<Bytes> StateMachine::apply_command(const Command& command, const raft::En
   span.objects_bytes_max = unlimited ? INT64_MAX : command.objects_bytes_max;
   span.system.reset();
   auto run = [&]() -> Result<Bytes> {
+    span.has_finished = false;
     ASPEN_TRY(Bytes reply, carry_out(command, entry.time, revision, span));
     const Revision* system = span.system ? &*span.system : keyspace == Keyspace::system ? &revision : nullptr;
     if (system != nullptr && extension_ != nullptr && quotas_.cover_all())
@@ -392,7 +439,14 @@ Result<Bytes> StateMachine::apply_command(const Command& command, const raft::En
     return reply;
   };
   Result<Bytes> reply = run();
-  if (!reply && (revision.refused() || (span.system && span.system->refused()))) {
+  if (!reply) {
+    const bool refused = revision.refused() || (span.system && span.system->refused());
+    const bool meets_damage = !refused && reply.error().code == Code::CORRUPT && !span.has_finished;
+    if (!refused && !(meets_damage && refuses_at_damage && refuses_at_damage())) return reply;
+    if (meets_damage) {
+      audit_.refuse(entry.index);
+      report_loss("the write of revision {} is refused: {}", entry.index, reply.error().message);
+    }
     span.rows.roll_back();
     return encode_error_reply(reply.error());
   }
@@ -421,6 +475,9 @@ Result<> StateMachine::finish(Revision& revision, Span& span) {
       ASPEN_CHECK(extension_->lease_ended(context, lease));
   }
   ASPEN_TRY(ChangeSet changes, revision.finish(on_changes_[keyspace] != nullptr));
+  span.has_finished = true;
+  span.digest += revision.digest();
+  superseded_bytes_ += revision.superseded_bytes();
   if (!changes.events.empty()) span.changes[keyspace].push_back(std::move(changes));
   return {};
 }
@@ -528,11 +585,12 @@ Result<uint64_t> StateMachine::grant_lease(const Command& command, WallNs now, R
 }
 
 Result<raft::Index> StateMachine::flush() {
+  const std::shared_ptr<store::Store> store = share_store();
   // Before the flush, which may cover more.
   const raft::Index index = applied();
   const uint64_t compacted = written_compacted_.load(std::memory_order_acquire);
   if (ASPEN_MUTANT("kv-drop-before-flush")) raise(*obsolete_below_, compacted);
-  ASPEN_CHECK(store_->flush());
+  ASPEN_CHECK(store->flush());
   raise(*obsolete_below_, compacted);
   return index;
 }
@@ -557,7 +615,8 @@ Result<GetReply> StateMachine::get(const GetRequest& request, Keyspace keyspace,
     ASPEN_TRY(reply.record, record_at(*rows, {generation_, keyspace}, request.key, request.revision));
     return reply;
   }
-  ASPEN_TRY(store::RowPtr row, rows->find(layout::record_key({generation_, keyspace}, request.key)));
+  ASPEN_TRY(store::RowPtr row,
+            naming(request.key, rows->find(layout::record_key({generation_, keyspace}, request.key))));
   if (!row) return reply;
   ASPEN_TRY(RecordView record, layout::decode_record(row->value()));
   reply.record = record.copy();
@@ -638,7 +697,7 @@ Result<Changes> StateMachine::changes(uint64_t from, size_t bytes_max, bool with
 
 Result<std::unique_ptr<raft::SnapshotSource>> StateMachine::snapshot() {
   size_t chunk_bytes = ASPEN_BUGGIFY("kv-snapshot-chunks-small") ? 500 : limits::kSnapshotChunkBytes;
-  return std::make_unique<SnapshotSource>(store_->snapshot(), generation_, chunk_bytes);
+  return std::make_unique<SnapshotSource>(rows(), generation_, chunk_bytes);
 }
 
 Result<std::unique_ptr<raft::SnapshotSink>> StateMachine::restore(const raft::SnapshotMeta& meta) {
@@ -676,7 +735,7 @@ Result<> StateMachine::amend(const std::vector<Command>& commands) {
 
 Result<Bytes> StateMachine::fingerprint() {
   // Always in chunks of the same size: the hash covers where they end.
-  SnapshotSource source(store_->snapshot(), generation_, limits::kSnapshotChunkBytes);
+  SnapshotSource source(rows(), generation_, limits::kSnapshotChunkBytes);
   Bytes last;
   for (;;) {
     ASPEN_TRY(Bytes chunk, source.next());

@@ -17,7 +17,9 @@
 #include <atomic>
 #include <functional>
 #include <memory>
+#include <mutex>
 
+#include "core/kv/audit.h"
 #include "core/kv/change.h"
 #include "core/kv/command.h"
 #include "core/kv/index_read.h"
@@ -65,9 +67,26 @@ class StateMachine final : public raft::StateMachine {
   // In snapshots, since it was opened.
   uint64_t received_bytes() const { return received_bytes_; }
 
+  // Of the records that commands have superseded or erased, since it was opened.
+  uint64_t superseded_bytes() const { return superseded_bytes_; }
+
+  Audit& audit() { return audit_; }
+  const Audit& audit() const { return audit_; }
+  raft::Index unrepeatable() const override { return audit_.refused(); }
+  // Asked when a command meets damage. With true, the command fails and apply() goes on. That is right only
+  // if there is no other copy. It may run on a worker thread, while the engine thread waits.
+  std::function<bool()> refuses_at_damage;
+  // Closes the store, and takes the state of the one that `open` then returns. False while the store is
+  // shared. After an error the machine has no state.
+  Result<bool> replace_store(const std::function<Result<std::unique_ptr<store::Store>>()>& open);
+
   // Reads that take `rows` go through that view of store() (Store::cached, Store::prefetch), if it is not
   // null.
   const store::Store& store() const { return *store_; }
+  // For whoever uses it beyond this turn, or on another thread. May be called from any thread.
+  std::shared_ptr<const store::Store> shared_store() const { return share_store(); }
+  // A snapshot of it.
+  std::shared_ptr<const store::Reader> rows() const;
   layout::Generation generation(Keyspace keyspace) const { return {generation_, keyspace}; }
 
   // Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED (validate_key); COMPACTED.
@@ -177,6 +196,7 @@ class StateMachine final : public raft::StateMachine {
   };
 
   explicit StateMachine(std::unique_ptr<store::Store> store) : store_(std::move(store)) {}
+  std::shared_ptr<store::Store> share_store() const;
   Result<> create();
   Result<> load();
   Result<> erase_other_generations();
@@ -195,7 +215,10 @@ class StateMachine final : public raft::StateMachine {
   Result<> check_revision(uint64_t revision) const;
   static Result<Command> decode(const raft::Entry& entry);
 
-  std::unique_ptr<store::Store> store_;
+  mutable std::mutex replacing_;  // of store_, which only the engine thread changes
+  std::shared_ptr<store::Store> store_;
+  Audit audit_;
+  uint64_t superseded_bytes_ = 0;
   std::shared_ptr<Prefetched> prefetched_;
   std::optional<Result<Stored>> stored_ahead_;  // by apply_ahead()
   uint32_t generation_ = 0;

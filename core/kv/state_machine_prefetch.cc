@@ -65,7 +65,7 @@ std::move_only_function<void()> StateMachine::prefetch(std::span<const raft::Ent
     });
   }
   if (keys.empty() && ending.empty()) return nullptr;
-  return [store = store_.get(), ahead = prefetched_, keys = std::move(keys), generation = generation_,
+  return [store = store_, ahead = prefetched_, keys = std::move(keys), generation = generation_,
           ending = std::move(ending)]() mutable {
     if (!ending.empty()) add_rows_of_put_leases(*store, generation, ending, keys);
     ahead->rows = store->prefetch(std::move(keys));
@@ -73,13 +73,13 @@ std::move_only_function<void()> StateMachine::prefetch(std::span<const raft::Ent
 }
 
 StateMachine::WarmUp StateMachine::warm_up(GetRequest request, Keyspace keyspace) const {
-  return [store = store_.get(), generation = generation(keyspace), request = std::move(request)] {
+  return [store = store_, generation = generation(keyspace), request = std::move(request)] {
     (void)record_at(*store, generation, request.key, request.revision);
   };
 }
 
 StateMachine::WarmUp StateMachine::warm_up(RangeRequest request, Keyspace keyspace) const {
-  return [store = store_.get(), generation = generation(keyspace), request = std::move(request)] {
+  return [store = store_, generation = generation(keyspace), request = std::move(request)] {
     RangePage page(*store, generation, request, {limits::kRangeRowsMax, limits::kRangeRowsMax});
     for (size_t steps = 0; steps < kWarmUpStepsMax; ++steps) {
       if (auto reply = page.step_encoded(); !reply || *reply) return;
@@ -90,10 +90,9 @@ StateMachine::WarmUp StateMachine::warm_up(RangeRequest request, Keyspace keyspa
 StateMachine::WarmUp StateMachine::warm_up(const IndexScanRequest& request) const {
   const Index* index = indexes_.find(request.index);
   if (index == nullptr || index->state != Index::State::ready) return [] {};
-  return
-      [store = store_.get(), generation = generation_, copy = *index, request = as_stored(request, *index)] {
-        (void)scan_index_by_value(*store, generation, copy, request, kWarmUpStepsMax * limits::kRangeRowsMax);
-      };
+  return [store = store_, generation = generation_, copy = *index, request = as_stored(request, *index)] {
+    (void)scan_index_by_value(*store, generation, copy, request, kWarmUpStepsMax * limits::kRangeRowsMax);
+  };
 }
 
 }  // namespace aspen::kv

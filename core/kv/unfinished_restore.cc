@@ -45,6 +45,7 @@ Bytes encode(const UnfinishedRestore& restore) {
 Result<std::optional<UnfinishedRestore>> find_unfinished_restore(const store::Reader& store,
                                                                  uint32_t generation) {
   std::unique_ptr<store::Iterator> it = store.iterate();
+  it->skip_values();
   it->seek_to_last();
   ASPEN_CHECK(it->status());
   if (!it->valid() || it->key().size() <= layout::kGenerationBytes) return std::nullopt;

@@ -271,7 +271,7 @@ void WatchHub::deliver(const ChangeSetPtr& set) {
     for (; from < found.size() && found[from].first == id; ++from) events.push_back(found[from].second);
     Watcher& watcher = watchers_.at(id);
     if (!watcher.front || set->revision < watcher.next) continue;
-    if (!at_once) {
+    if (!at_once || (set->lacks_previous && watcher.request.previous)) {
       watcher.next = set->revision;
       fall_behind(watcher);
       wake(watcher);
@@ -284,6 +284,7 @@ void WatchHub::deliver(const ChangeSetPtr& set) {
 // --- the past ---
 
 void WatchHub::remember(const ChangeSetPtr& set) {
+  if (set->lacks_previous) previous_floor_ = set->revision;
   ring_.push_back(set);
   ring_bytes_ += cost(*set);
   while (ring_bytes_ > options_.ring_bytes_max) {
@@ -370,7 +371,8 @@ void WatchHub::step(Watcher& watcher, ChangeSource& source) {
   if (std::exchange(watcher.fresh, false) && from < compacted && !ASPEN_MUTANT("kv-watch-begins-compacted")) {
     return end(watcher, compacted_error(from, compacted));
   }
-  if (from > ring_floor_ || (ASPEN_MUTANT("kv-watch-lost-below-ring") && from == ring_floor_)) {
+  const uint64_t floor = std::max(ring_floor_, watcher.request.previous ? previous_floor_ : 0);
+  if (from > floor || (ASPEN_MUTANT("kv-watch-lost-below-ring") && from == ring_floor_)) {
     recent = from_ring(from);
   } else {
     auto stored = from_store(source, watcher);

@@ -195,6 +195,7 @@ class WatchHub {
   uint64_t head_;
   std::deque<ChangeSetPtr> ring_;  // all sets of the revisions in (ring_floor_, head_]
   uint64_t ring_floor_;
+  uint64_t previous_floor_ = 0;  // later sets have all previous records
   size_t ring_bytes_ = 0;
   Step page_;  // the last one read from the store, for others at the same place
   uint64_t page_from_ = 0;

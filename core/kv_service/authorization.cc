@@ -46,6 +46,7 @@ constexpr PermissionRow kPermissions[] = {
     {RequestKind::lease_info, kv::Keyspace::user, Need::overseer},
     {RequestKind::lease_list, kv::Keyspace::user, Need::overseer},
     {RequestKind::group_command, kv::Keyspace::user, Need::admin},
+    {RequestKind::digests, kv::Keyspace::user, Need::membership},
     {RequestKind::join, kv::Keyspace::user, Need::membership},
     {RequestKind::remove_member, kv::Keyspace::user, Need::membership},
     {RequestKind::transfer_leadership, kv::Keyspace::user, Need::membership},

@@ -6,6 +6,7 @@ struct ColdReads::Batch {
   // Few enough that the engine thread answers one batch while the worker loads the next.
   static constexpr size_t kReadsMax = 32;
 
+  std::shared_ptr<const store::Store> store;
   std::vector<Bytes> keys;
   std::move_only_function<void()> warm_up;  // at most one: the next could evict what it has loaded
   std::unique_ptr<store::Reader> rows;
@@ -22,7 +23,7 @@ void ColdReads::add(Load load, Resume resume) {
 
 void ColdReads::start() {
   if (loading_ || reads_.empty()) return;
-  auto batch = std::make_shared<Batch>();
+  auto batch = std::make_shared<Batch>(machine_.shared_store());
   size_t count = 0;
   while (count < std::min(reads_.size(), Batch::kReadsMax) && !batch->warm_up) {
     Load& load = reads_[count++].load;
@@ -32,9 +33,9 @@ void ColdReads::start() {
       batch->warm_up = std::get<1>(std::move(load));
     }
   }
-  auto work = [&store = store_, batch] {
+  auto work = [batch] {
     if (batch->warm_up) batch->warm_up();
-    batch->rows = store.prefetch(std::move(batch->keys));
+    batch->rows = batch->store->prefetch(std::move(batch->keys));
   };
   loading_ = std::make_shared<bool>();
   auto done = [this, alive = std::weak_ptr(loading_), batch, count] {

@@ -8,8 +8,8 @@
 #include <deque>
 #include <variant>
 
+#include "core/kv/state_machine.h"
 #include "core/rt/offload.h"
-#include "core/store/store.h"
 
 namespace aspen::node {
 
@@ -21,9 +21,9 @@ class ColdReads {
   // OVERLOADED.
   using Resume = std::move_only_function<void(Result<const store::Reader*>)>;
 
-  // The store outlives the lane, and the lane this object.
-  ColdReads(rt::Executor& executor, rt::Lane& lane, const store::Store& store)
-      : executor_(executor), lane_(lane), store_(store) {}
+  // The machine outlives the lane, and the lane this object.
+  ColdReads(rt::Executor& executor, rt::Lane& lane, const kv::StateMachine& machine)
+      : executor_(executor), lane_(lane), machine_(machine) {}
   ~ColdReads();
 
   void add(Load load, Resume resume);
@@ -40,7 +40,7 @@ class ColdReads {
 
   rt::Executor& executor_;
   rt::Lane& lane_;
-  const store::Store& store_;
+  const kv::StateMachine& machine_;
   std::deque<Read> reads_;         // those of the batch come first
   std::shared_ptr<bool> loading_;  // set while the lane works; its completion may outlive this object
   rt::Deferred start_{[this] { start(); }};

@@ -1,5 +1,7 @@
 #include "core/kv_service/data_service.h"
 
+#include "core/kv_service/scrubber.h"
+
 namespace aspen::node {
 
 // To one after the other, because any of them may be down.
@@ -28,6 +30,7 @@ void DataService::handle(const Caller& caller, const Request& request, GroupResp
   if (*group == kStoreGroup) return respond(send_on());
   if (const Result<> allowed = check_caller(caller, request); !allowed)
     return respond({std::unexpected(allowed.error()), std::nullopt});
+  if (request.kind == RequestKind::digests) return respond({digests_of(groups_.find(*group)), std::nullopt});
   serve_group_request(groups_, caller.node, request, std::move(respond));
 }
 

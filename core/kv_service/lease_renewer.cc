@@ -1,5 +1,6 @@
 #include "core/kv_service/lease_renewer.h"
 
+#include "core/base/defaults_gen.h"
 #include "core/base/log.h"
 #include "core/base/loss.h"
 #include "core/rt/idle_time.h"
@@ -38,6 +39,10 @@ void LeaseRenewer::end(kv::LeaseId id, const Result<>& how) {
   keeping_.erase(first, last);
 }
 
+TimeNs LeaseRenewer::next_end() const {
+  return defaults_.is_on(defaults::kPatientLeases) ? kNever : plan_.next_end();
+}
+
 void LeaseRenewer::end_overdue() {
   for (kv::LeaseId id : plan_.take_ended(executor_.env().now())) {
     report_loss(
@@ -47,21 +52,21 @@ void LeaseRenewer::end_overdue() {
     end(id,
         fail(Code::DEADLINE_EXCEEDED, "lease {} could not be renewed in its time: it may have run out", id));
   }
-  end_timer_.arm(plan_.next_end());
+  end_timer_.arm(next_end());
 }
 
 rt::Task<Result<>> LeaseRenewer::run(rt::Cx& cx) {
   TimeNs renewed = 0;
   const auto is_cut_off = [&] {
-    return plan_.next_end() != kNever && cx.env().now() - renewed > rt::IdleTime::kKeptAgeMax;
+    return next_end() != kNever && cx.env().now() - renewed > rt::IdleTime::kKeptAgeMax;
   };
   const rt::IdleWait idle = rt::idle_wait(
       executor_, "kept lease",
-      [&](DurationNs) { return is_cut_off() ? plan_.next_end() - cx.env().now() : kNever; },
+      [&](DurationNs) { return is_cut_off() ? next_end() - cx.env().now() : kNever; },
       [&](DurationNs time) {
         if (!is_cut_off()) return;
         plan_.skip(time);
-        end_timer_.arm(plan_.next_end());
+        end_timer_.arm(next_end());
       });
   for (;;) {
     std::vector<kv::LeaseId> ids = plan_.take_due(cx.now(), kLeasesKeptMax);
@@ -84,7 +89,7 @@ rt::Task<Result<>> LeaseRenewer::run(rt::Cx& cx) {
     for (kv::LeaseId gone : plan_.renewed(ids, kept->ttls, asked)) {
       end(gone, fail(Code::NOT_FOUND, "lease {} does not exist any more", gone));
     }
-    end_timer_.arm(plan_.next_end());
+    end_timer_.arm(next_end());
   }
 }
 

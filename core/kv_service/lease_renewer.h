@@ -1,12 +1,13 @@
 // Renews leases for who asked this node to keep them, until they are dropped or gone (renewal_plan.h).
 //
 // Who keeps a lease waits for its end: a task each, several of one lease share its renewals. It ends when the
-// leader says that the lease is gone, or when it could not be renewed in its time: somebody else may have
-// what it stood for by then.
+// leader says that the lease is gone. With older defaults it also ends when the lease could not be renewed in
+// its time, although time without a leader does not count against a lease.
 //
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/base/defaults.h"
 #include "core/kv_service/renewal_plan.h"
 #include "core/kv_service/router.h"
 
@@ -17,9 +18,10 @@ class LeaseRenewer {
   static constexpr size_t kKeepsMax = 10'000;  // at a time
 
   // The router outlives it.
-  LeaseRenewer(rt::Executor& executor, Router& router)
+  LeaseRenewer(rt::Executor& executor, Router& router, Defaults defaults)
       : executor_(executor),
         router_(router),
+        defaults_(defaults),
         timer_(executor, [this] { wake_.set(); }),
         end_timer_(executor, [this] { end_overdue(); }) {}
 
@@ -37,9 +39,12 @@ class LeaseRenewer {
  private:
   void end(kv::LeaseId id, const Result<>& how);
   void end_overdue();
+  // When the first lease is to be given up.
+  TimeNs next_end() const;
 
   rt::Executor& executor_;
   Router& router_;
+  const Defaults defaults_;
   RenewalPlan plan_;
   std::multimap<kv::LeaseId, Keep*> keeping_;
   rt::Event wake_;  // something may be due

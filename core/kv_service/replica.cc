@@ -33,6 +33,26 @@ bool is_too_little(std::optional<uint64_t> room) {
   return room && *room <= limit_setting(LimitSetting::history_free_mib, kHistoryFreeMib) << 20U;
 }
 
+Result<std::unique_ptr<kv::StateMachine>> open_machine(Home& home, const ReplicaOptions& options) {
+  ASPEN_TRY(auto rows, home.open_state(options.cache_bytes));
+  return kv::StateMachine::open(std::move(rows), &options.schema->extension());
+}
+
+// Whether the log has every entry, or names another member that holds the state.
+Result<bool> has_second_source(raft::LogJournal& logs) {
+  const std::optional<raft::PeerId> self = logs.peer(kStoreGroup);
+  if (!self) return false;
+  ASPEN_TRY(raft::Durable log, logs.load(kStoreGroup));
+  if (log.snapshot.index == 0) return !log.entries.empty();
+  for (const raft::EntryPtr& entry : log.entries) {
+    if (entry->kind != raft::EntryKind::config) continue;
+    ASPEN_TRY(log.snapshot.config, raft::decode_config(entry->data));
+  }
+  return std::ranges::any_of(log.snapshot.config.members, [&](const raft::Member& one) {
+    return one.peer != *self && one.role == raft::MemberRole::voter;
+  });
+}
+
 }  // namespace
 
 Replica::Lanes Replica::Lanes::open(Platform& platform) {
@@ -50,15 +70,25 @@ Replica::Replica(Lanes lanes, const Home& home, ReplicaOptions options)
 Result<std::unique_ptr<Replica>> Replica::open(Platform& platform, rt::Region& region, Home& home,
                                                GroupLinks& links, LogHost& logs, ReplicaOptions options) {
   std::unique_ptr<Replica> replica(new Replica(Lanes::open(platform), home, std::move(options)));
-  ASPEN_TRY(auto state_db, home.open_state(replica->options_.cache_bytes));
-  ASPEN_TRY(replica->own_machine_,
-            kv::StateMachine::open(std::move(state_db), &replica->schema().extension()));
+  const bool mends = replica->options_.mends;
+  const auto may_mend = [&] { return mends && has_second_source(logs.writer().logs()).value_or(false); };
+  auto opened = open_machine(home, replica->options_);
+  if (!opened && opened.error().code == Code::CORRUPT && may_mend()) {
+    log(LogLevel::error, "the state is set aside, and will be made again: {}", opened.error().message);
+    ASPEN_CHECK(home.open_state_copy());
+    ASPEN_CHECK(home.replace_state());
+    opened = open_machine(home, replica->options_);
+  }
+  ASPEN_TRY(replica->own_machine_, std::move(opened));
   kv::StateMachine& machine = *replica->own_machine_;
   // The format version must be on disk before the log has commands that an older build would skip.
   if (machine.applied() == 0) ASPEN_CHECK(machine.flush());
   replica->options_.group.id = kStoreGroup;
   const raft::PeerId fresh = fresh_peer(platform.executor().env());
-  ASPEN_TRY(Group::Log log, Group::open_log(logs.writer(), kStoreGroup, fresh, machine));
+  Result<Group::Log> fitting = Group::open_log(logs.writer(), kStoreGroup, fresh, machine);
+  if (!fitting && fitting.error().code == Code::CORRUPT && may_mend())
+    fitting = Group::open_log(logs.writer(), kStoreGroup, fresh, machine, true);
+  ASPEN_TRY(Group::Log log, std::move(fitting));
   const Group::Ground ground{platform.executor(), region, replica->background(), links};
   replica->own_group_ = std::make_unique<Group>(ground, machine, replica->options_.group, std::move(log));
   replica->attach(platform.executor(), *replica->own_group_, links);
@@ -84,6 +114,32 @@ void Replica::attach(rt::Executor& executor, Group& group, GroupLinks& links) {
         [this] { return version_->require(kv::kClusterVersionAgeing).has_value(); });
   }
   version_.emplace(group, links, *machine_);
+  scrubber_.emplace(group, *machine_, background());
+  driver().survives_damage = std::bind_front(&Replica::survives, this);
+  machine_->refuses_at_damage = [this] { return group_->is_alone() && !can_rebuild(); };
+  if (own_group_ == nullptr)
+    group.check_resignation = [this, &executor] { return scrubber_->vouch(executor.now()); };
+  saved_compaction_ = machine_->compacted();
+  refused_ = machine_->unrepeatable();
+}
+
+Replica::~Replica() {
+  if (group_ == nullptr) return;
+  driver().survives_damage = nullptr;
+  group_->check_resignation = nullptr;
+  machine_->refuses_at_damage = nullptr;
+}
+
+bool Replica::can_rebuild() const {
+  return own_group_ != nullptr && group_->driver().core().first_index() == 1;
+}
+
+// A named store's replica is dropped and copied again (core/replicas), whether it stops or not.
+bool Replica::survives(const Error& damage, bool halts) {
+  const bool is_mended = own_group_ != nullptr ? options_.mends || scrubber_->damage() : !halts;
+  const bool goes_on = group_->is_alone() ? !halts || can_rebuild() : is_mended;
+  if (goes_on) scrubber_->note(damage);
+  return goes_on;
 }
 
 void Replica::read(ReadOptions options, raft::Driver::ReadReady ready) {
@@ -147,6 +203,7 @@ void Replica::keep_history(TimeNs now) {
   const uint64_t compacted = machine_->compacted();
   kept->usual.sample(applied, now);
   kept->with_little_room.sample(applied, now);
+  kept->usual.sample_bytes(applied, machine_->superseded_bytes(), now);
   kept->holds.sample(applied, now);
   std::optional<uint64_t> to = kept->usual.due(applied, compacted, now);
   const bool low = is_too_little(driver().little_room());
@@ -162,7 +219,13 @@ void Replica::keep_history(TimeNs now) {
   if (!some_disk_is_low) history_is_short_ = false;
   if (to && !kept->ignores_holds && (!some_disk_is_low || ASPEN_MUTANT("node-branch-holds-a-full-disk"))) {
     to = std::min(*to, kept->holds.compactable(applied, now));
-    if (*to <= compacted) return;
+    if (*to <= compacted) to.reset();
+  }
+  // No backup or snapshot could be made with it.
+  if (const uint64_t lost = scrubber_->losses().history_until;
+      lost > compacted && !compacting_ && !can_rebuild()) {
+    report_loss("the history up to revision {} is compacted, because a value in it is damaged", lost);
+    to = std::max(to.value_or(0), lost);
   }
   if (!to || compacting_) return;
   compacting_ = true;
@@ -200,7 +263,7 @@ Result<uint64_t> Replica::objects_bytes_max(const kv::Command& command) {
 // The leader has quotas counted, indexes built, and dropped ones erased, a step after the other: as soon as
 // one is done the next is proposed, so that the rest of the log gets its turn in between.
 void Replica::take_steps() {
-  if (stepping_ || !group_->leads() || driver().replacing()) return;
+  if (stepping_ || !group_->leads() || driver().replacing() || scrubber_->damage()) return;
   kv::Command step{.kind = kv::Command::Kind::quota_step,
                    .rows_max = ASPEN_BUGGIFY("node-step-small") ? 1u : 0u};
   if (!machine_->counting_quotas()) {
@@ -214,11 +277,18 @@ void Replica::take_steps() {
   });
 }
 
-// What was compacted gives its room back when that is saved. With little room it does not wait for others.
+// What was compacted gives its room back when that is saved. A quiet store would not be saved for long.
 rt::Task<Result<>> Replica::save_compaction(rt::Cx& cx) {
+  constexpr raft::Index kQuietEntries = 16;  // between two calls
+  constexpr DurationNs kSavePause = 20 * kSecond;
   if (driver().replacing()) co_return Result<>();  // another thread writes the machine meanwhile
   const uint64_t compacted = machine_->compacted();
-  if (compacted == saved_compaction_ || !machine_->little_room(0)) co_return Result<>();
+  const bool is_urgent = machine_->little_room(0) || scrubber_->damage();
+  const bool is_quiet =
+      machine_->applied() - std::exchange(applied_before_, machine_->applied()) <= kQuietEntries;
+  if (compacted == saved_compaction_ || driver().halted()) co_return Result<>();
+  if (!is_urgent && (!is_quiet || cx.now() < save_after_)) co_return Result<>();
+  save_after_ = cx.after(kSavePause);
   auto saved = co_await background().run(cx, [machine = machine_] { return machine->flush(); });
   if (saved) saved_compaction_ = compacted;
   co_return cx.checkpoint();
@@ -230,6 +300,8 @@ rt::Task<Result<>> Replica::keep(rt::Cx& cx) {
   for (int round = 0;; round += step) {
     ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), step * kHousekeepingPeriod)));
     if (is_default) group_->keep(cx.now());
+    if (!driver().replacing() && machine_->unrepeatable() > std::exchange(refused_, machine_->unrepeatable()))
+      scrubber_->note({Code::CORRUPT, fmt::format("log entry {} has met damage, and was refused", refused_)});
     version_->keep();
     take_steps();
     if (round % 8 != 0) continue;

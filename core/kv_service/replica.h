@@ -14,6 +14,7 @@
 #include "core/kv/state_machine.h"
 #include "core/kv_service/cluster_version.h"
 #include "core/kv_service/replica_leases.h"
+#include "core/kv_service/scrubber.h"
 #include "core/module/schema.h"
 
 namespace aspen::node {
@@ -25,6 +26,7 @@ struct ReplicaOptions {
   kv::CompactionPolicy::Options history = {};
   const module::Schema* schema = nullptr;
   uint64_t object_capacity_bytes = 0;  // as NodeOptions'
+  bool mends = false;                  // of the default store: it does not stop when it meets damage
 };
 
 class Replica {
@@ -44,6 +46,8 @@ class Replica {
   };
   static std::unique_ptr<Replica> over(rt::Executor& executor, Group& group, GroupLinks& links, Lanes lanes,
                                        const Home& home, ReplicaOptions options);
+
+  ~Replica();
 
   // The leader's housekeeping; runs until cancelled.
   rt::Task<Result<>> keep(rt::Cx& cx);
@@ -74,6 +78,9 @@ class Replica {
   raft::Driver& driver() { return group_->driver(); }
   kv::StateMachine& machine() { return *machine_; }
   ReplicaLeases& leases(kv::Keyspace keyspace) { return *leases_[keyspace]; }
+  Scrubber& scrubber() { return *scrubber_; }
+  // The default store's log has every entry, so the state can be made again from it.
+  bool can_rebuild() const;
   ClusterVersion& version() { return *version_; }
   rt::Lane& background() { return *lanes_.background; }
   // For reads that miss the cache. Applying has another lane, so that it never waits for them.
@@ -82,6 +89,7 @@ class Replica {
  private:
   Replica(Lanes lanes, const Home& home, ReplicaOptions options);
   void attach(rt::Executor& executor, Group& group, GroupLinks& links);
+  bool survives(const Error& damage, bool halts);
   void keep_history(TimeNs now);
   rt::Task<Result<>> save_compaction(rt::Cx& cx);
   void take_steps();
@@ -104,14 +112,18 @@ class Replica {
   std::optional<History> history_;
   bool compacting_ = false;  // one was proposed and is not answered yet
   bool history_is_short_ = false;
-  uint64_t saved_compaction_ = 0;  // while there was little room on the disk
-  bool stepping_ = false;          // likewise a step of an index or a quota
+  uint64_t saved_compaction_ = 0;
+  TimeNs save_after_ = 0;
+  raft::Index applied_before_ = 0;  // the last look at that
+  raft::Index refused_ = 0;         // as the scrubber was told
+  bool stepping_ = false;           // likewise a step of an index or a quota
   uint64_t objects_bytes_ = 0;
   raft::Index objects_bytes_at_ = 0;
   std::unique_ptr<Group> own_group_;
   Group* group_ = nullptr;
   kv::PerKeyspace<std::optional<ReplicaLeases>> leases_;
   std::optional<ClusterVersion> version_;
+  std::optional<Scrubber> scrubber_;
 };
 
 }  // namespace aspen::node

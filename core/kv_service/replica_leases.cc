@@ -84,16 +84,29 @@ kv::DueLeases ReplicaLeases::due_put_leases(kv::LeaseEnd from, DurationNs time) 
   constexpr size_t kBatch = 512;  // applying more would hold up the engine
   Result<kv::DueLeases> due =
       kv::due_leases(machine_.store(), machine_.generation(keyspace_), from, time, kBatch);
-  if (!due) driver_.storage_failed(due.error());
+  while (due && due->first && endless_->contains(due->first->id)) {
+    from = {due->first->id + 1, due->first->ends};
+    due = kv::due_leases(machine_.store(), machine_.generation(keyspace_), from, time, kBatch);
+  }
+  if (!due) driver_.read_failed(due.error());
   return std::move(due).value_or(kv::DueLeases());
 }
 
 void ReplicaLeases::expire(std::vector<kv::LeaseId> ids, Proposed done) {
+  std::erase_if(ids, [this](kv::LeaseId id) { return endless_->contains(id); });
+  if (ids.empty()) return done(fail(Code::CORRUPT, "the keys of those leases are damaged"));
   log(LogLevel::debug, "the time of {} leases has run out, lease {} first", ids.size(), ids.front());
-  kv::Command command{
-      .kind = kv::Command::Kind::leases_expire, .leases = std::move(ids), .keyspace = keyspace_};
+  kv::Command command{.kind = kv::Command::Kind::leases_expire, .leases = ids, .keyspace = keyspace_};
   command.forgets = forgets_(command);
-  propose(command, std::move(done));
+  auto narrow = [this, alive = std::weak_ptr(endless_), term = reign(), ids = std::move(ids),
+                 done = std::move(done)](const Result<>& result) mutable {
+    if (result || result.error().code != Code::CORRUPT || alive.expired() || reign() != term)
+      return done(result);
+    if (ids.size() == 1) endless_->insert(ids.front());
+    ids.resize((ids.size() + 1) / 2);
+    expire(std::move(ids), std::move(done));
+  };
+  propose(command, std::move(narrow));
 }
 
 DurationNs ReplicaLeases::lease_time() const {

@@ -3,6 +3,8 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include <set>
+
 #include "core/kv/state_machine.h"
 #include "core/kv_service/lease_keeper.h"
 #include "core/raft/driver.h"
@@ -49,6 +51,8 @@ class ReplicaLeases final : LeaseHost {
   const kv::Keyspace keyspace_;
   const Forgets forgets_;
   const std::function<bool()> may_checkpoint_;
+  // Those that cannot end, because damage hides their keys. They must not hold up the others.
+  const std::shared_ptr<std::set<kv::LeaseId>> endless_ = std::make_shared<std::set<kv::LeaseId>>();
   LeaseKeeper keeper_;
 };
 

@@ -80,7 +80,8 @@ std::optional<size_t> cached_size(const kv::StateMachine& machine, const Request
 
 bool is_of_groups(RequestKind kind) {
   return kind == RequestKind::join || kind == RequestKind::remove_member ||
-         kind == RequestKind::transfer_leadership || kind == RequestKind::group_command;
+         kind == RequestKind::transfer_leadership || kind == RequestKind::group_command ||
+         kind == RequestKind::digests;
 }
 
 bool may_observe(const Caller& caller, BytesView prefix) {
@@ -129,8 +130,8 @@ Response Service::elsewhere(const Error& stopped) {
   return {fail(Code::NOT_LEADER, "{}", response.body.error().message), LeaderHint{next.node, next.address}};
 }
 
-// A replica that cannot read its own state stops, so that another answers and this one is repaired. Not if
-// the majority needs it: the same read would then stop one replica after the other.
+// A replica that cannot read its own state leaves the read to another, and is mended or stops. It does not
+// stop if the majority needs it: the same read would then stop one replica after the other.
 Response Service::of_read(Result<Bytes> reply) {
   if (!reply) replica_.explain_compaction(reply.error());
   if (reply || (reply.error().code != Code::CORRUPT && reply.error().code != Code::IO))
@@ -139,10 +140,18 @@ Response Service::of_read(Result<Bytes> reply) {
   const auto running = std::ranges::count_if(status.progress, [&](const auto& other) {
     return other.second.active && status.config.is_voter(other.first);
   });
-  if (2 * running <= std::ranges::count(status.config.members, raft::MemberRole::voter, &raft::Member::role))
-    return {std::move(reply), std::nullopt};
-  replica_.driver().storage_failed(reply.error());
-  return elsewhere(reply.error());
+  if (2 * running > std::ranges::count(status.config.members, raft::MemberRole::voter, &raft::Member::role))
+    replica_.driver().read_failed(reply.error());
+  if (has_stopped()) return elsewhere(reply.error());
+  if (reply.error().code != Code::CORRUPT) return {std::move(reply), std::nullopt};
+  replica_.scrubber().note(reply.error());
+  // Without a willing heir, the others are down or damaged too.
+  const bool has_heir = std::ranges::any_of(status.progress, [&](const auto& other) {
+    return other.second.active && !other.second.reluctant && status.config.is_voter(other.first);
+  });
+  if (has_heir || replica_.can_rebuild())
+    return failure(Error(Code::UNAVAILABLE, Applied::NO, reply.error().message));
+  return leaves_reads() ? elsewhere(reply.error()) : Response{std::move(reply), std::nullopt};
 }
 
 void Service::handle(const Caller& caller, Request request, Respond respond, const RequestSource& source) {
@@ -204,6 +213,8 @@ void Service::handle(const Caller& caller, Request request, Respond respond, con
       return group_command(request.body, std::move(counted));
     case RequestKind::hold_history:
       return counted(hold_history(request.body));
+    case RequestKind::digests:
+      return counted({digests(request.body), std::nullopt});
     case RequestKind::wait:
       return steps_.wait(caller, request.body, with_hint(std::move(counted)));
     case RequestKind::lease_keep_alive:
@@ -363,6 +374,13 @@ void Service::propose(const kv::Command& decoded, Bytes command, Respond respond
   steps_.propose(decoded.transaction, std::move(command), std::move(answer), adds);
 }
 
+// A copy that differs from the others may give wrong answers. One with other damage gives errors.
+bool Service::leaves_reads() const {
+  const Scrubber& scrubber = replica_.scrubber();
+  if (!scrubber.damage() || replica_.group().is_alone()) return false;
+  return !replica_.group().leads() || replica_.driver().halted() || scrubber.may_be_wrong();
+}
+
 bool Service::fresh_enough(const Freshness& wanted) const {
   if (ASPEN_MUTANT("node-read-not-confirmed")) return true;
   if (!wanted.stale()) return false;
@@ -382,6 +400,7 @@ bool Service::has_revision(const Request& request) const {
 }
 
 void Service::read(const Caller& caller, Request request, Respond respond, const RequestSource& source) {
+  if (leaves_reads()) return respond(elsewhere({Code::UNAVAILABLE, Applied::NO, replica_.driver().damage()}));
   bool stale = request.freshness.stale();
   if (stale && (replica_.driver().replacing() || ASPEN_BUGGIFY("node-service-replacing"))) {
     return respond(failure(Error(Code::UNAVAILABLE, "the state is being replaced by a snapshot")));
@@ -439,8 +458,8 @@ void Service::answer(const Caller& caller, const Request& request, Respond respo
       return replica_.machine().warm_up(range, keyspace);
     };
     auto step = [this, range = *std::move(range), keyspace = request.keyspace,
-                 page = std::optional<kv::RangePage>()](const store::Reader* rows,
-                                                        size_t) mutable -> std::optional<Result<Bytes>> {
+                 in_use = replica_.machine().shared_store(), page = std::optional<kv::RangePage>()](
+                    const store::Reader* rows, size_t) mutable -> std::optional<Result<Bytes>> {
       if (!page) {
         auto begun = replica_.machine().begin_range(range, keyspace, rows);
         if (!begun) return std::unexpected(std::move(begun).error());
@@ -553,6 +572,11 @@ Response Service::hold_history(BytesView body) {
   if (!asked) return failure(asked.error());
   const Result<> held = replica_.hold_history(asked->revision, executor_.now());
   return held ? Response{Bytes(), std::nullopt} : failure(held.error());
+}
+
+Result<Bytes> Service::digests(BytesView body) {
+  ASPEN_TRY(const GroupCommand asked, decode_group_command(body));
+  return digests_of(find_group(asked.group).value_or(nullptr));
 }
 
 void Service::about_leases(const Caller& caller, const Request& request, Respond respond) {

@@ -86,6 +86,7 @@ class Service {
   Result<> check_session(const NodeId& caller, kv::SessionId session) const;
   void propose(const kv::Command& decoded, Bytes command, Respond respond);
   void read(const Caller& caller, Request request, Respond respond, const RequestSource& source);
+  bool leaves_reads() const;
   bool fresh_enough(const Freshness& wanted) const;
   bool has_revision(const Request& request) const;
   // Answers once the state may be read.
@@ -109,6 +110,7 @@ class Service {
   // Adds the leader hint to an error.
   StepService::Answer with_hint(Respond respond);
   Response hold_history(BytesView body);
+  Result<Bytes> digests(BytesView body);
   void about_leases(const Caller& caller, const Request& request, Respond respond);
   void join(const Caller& caller, BytesView body, Respond respond);
   void change_members(const Request& request, Respond respond);
@@ -136,7 +138,7 @@ class Service {
   std::unique_ptr<Auditor> auditor_;
   struct InFlight {
     size_t all = 0;
-    std::array<uint32_t, std::to_underlying(RequestKind::hold_history) + 1> by_kind = {};
+    std::array<uint32_t, std::to_underlying(RequestKind::digests) + 1> by_kind = {};
   };
   std::unordered_map<NodeId, InFlight> in_flight_;
   RequestStreams streams_{executor_, std::bind_front(&Service::handle, this),
@@ -150,8 +152,7 @@ class Service {
   std::deque<Unfinished> unfinished_;
   rt::Deferred go_on_{[this] { go_on(); }};
   std::shared_ptr<bool> alive_;  // replies outlive a service that is closing
-  ColdReads cold_reads_{executor_, replica_.read_lane(),
-                        replica_.machine().store()};  // last: it replies as it goes
+  ColdReads cold_reads_{executor_, replica_.read_lane(), replica_.machine()};  // last: it replies as it goes
 };
 
 }  // namespace aspen::node

@@ -155,7 +155,7 @@ void StepService::tick_when_due() {
   const kv::StateMachine& machine = replica_.machine();
   if (ticking_ || !leads() || machine.cluster_version() < kv::kClusterVersionSteps) return;
   const Result<WallNs> due = machine.next_due();
-  if (!due) return replica_.driver().storage_failed(due.error());
+  if (!due) return replica_.driver().read_failed(due.error());
   if (const WallNs now = replica_.driver().stamp(); *due > now) {
     // run() looks again for what is due later, and so follows a wall clock that jumps.
     if (*due - now < kSecond) due_.arm(executor_.now() + std::max(*due - now, kMillisecond));

@@ -24,7 +24,7 @@ constexpr DurationNs kStrangersPatience = 15 * kSecond;
 // Whether every member would say the same.
 bool is_final(Code code) {
   return code == Code::COMPACTED || code == Code::INVALID_ARGUMENT || code == Code::LIMIT_EXCEEDED ||
-         code == Code::PERMISSION_DENIED;
+         code == Code::PERMISSION_DENIED || code == Code::CORRUPT;
 }
 
 }  // namespace

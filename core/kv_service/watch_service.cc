@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/buggify.h"
+#include "core/base/memory_budget.h"
 #include "core/base/mutant.h"
 #include "core/crypto/store_name.h"
 #include "core/kv/limits.h"
@@ -23,24 +24,33 @@ constexpr int kStepsPerTurn = 4;
 // What the replica's state machine has of the past.
 class WatchService::Source final : public kv::ChangeSource {
  public:
-  Source(const kv::StateMachine& machine, kv::Keyspace keyspace) : machine_(machine), keyspace_(keyspace) {}
+  Source(Replica& replica, kv::Keyspace keyspace) : replica_(replica), keyspace_(keyspace) {}
   Result<Page> changes(uint64_t from, uint64_t to, size_t bytes_max, const kv::WatchRequest* only) override {
     was_read_ = true;
     const store::KeyRange wanted =
         only != nullptr ? store::KeyRange{only->start, only->end} : store::KeyRange();
     // With previous records, whoever asks: watchers at the same place share a page.
-    ASPEN_TRY(kv::Changes changes, machine_.changes(from, bytes_max, true, keyspace_, wanted));
+    ASPEN_TRY(kv::Changes changes,
+              note_damage(replica_.machine().changes(from, bytes_max, true, keyspace_, wanted)));
     Page page{.until = std::min(to, changes.upto)};
     for (kv::ChangeSet& set : changes.sets) {
       if (set.revision <= to) page.sets.push_back(std::make_shared<kv::ChangeSet>(std::move(set)));
     }
     return page;
   }
-  uint64_t compacted() const override { return machine_.compacted(); }
+  uint64_t compacted() const override { return replica_.machine().compacted(); }
   bool was_read() const { return was_read_; }
 
  private:
-  const kv::StateMachine& machine_;
+  // CORRUPT ends the watch, so it is only for damage that no other copy can make good.
+  Result<kv::Changes> note_damage(Result<kv::Changes> read) {
+    if (read || read.error().code != Code::CORRUPT) return read;
+    replica_.scrubber().note(read.error());
+    if (!replica_.group().is_alone() || replica_.can_rebuild()) read.error().code = Code::UNAVAILABLE;
+    return read;
+  }
+
+  Replica& replica_;
   const kv::Keyspace keyspace_;
   bool was_read_ = false;
 };
@@ -49,7 +59,8 @@ WatchService::WatchService(rt::Executor& executor, Replica& replica, kv::Keyspac
     : executor_(executor),
       replica_(replica),
       keyspace_(keyspace),
-      hub_(replica.machine().applied()),
+      hub_(replica.machine().applied(),
+           {.ring_bytes_max = fit_memory(MemoryPart::small_buffer, limits::kWatchRingBytes)}),
       leader_seen_(executor.now()),
       work_([this] { work(); }),
       timer_(executor, [this] { tick(); }) {
@@ -242,7 +253,7 @@ void WatchService::forget(Peer& peer, uint64_t id) {
 // --- the work of a turn ---
 
 void WatchService::work() {
-  Source source(replica_.machine(), keyspace_);
+  Source source(replica_, keyspace_);
   // While a snapshot replaces the state, nothing of it may be read.
   bool more = false;
   for (int i = 0; i < kStepsPerTurn && !replica_.driver().replacing(); ++i) {

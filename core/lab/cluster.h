@@ -97,6 +97,8 @@ class Cluster {
   std::optional<size_t> expendable;
   // It has been endangered, and not lost its data since.
   bool doubtful(size_t i) const { return care_[i].doubtful; }
+  // It has its data again, without losing them first.
+  void note_mended(size_t i) { care_[i].lost = care_[i].doubtful = false; }
   bool all_have_data() const;
   // Shown each member's core after each of its turns.
   std::function<void(const raft::Core&)> observed;

@@ -315,12 +315,25 @@ TEST_P(StoreReplicas, DamageThatABackupMeetsIsReportedAtOnce) {
   EXPECT_THAT(problems(), HasSubstr("no intact copy"));
 }
 
+TEST_P(StoreReplicas, NoDamagedCopyIsErasedWhileTheLeadersIsDamagedToo) {
+  place({1, 2});
+  ASSERT_TRUE(settles_on({1, 2})) << problems();
+  const auto incarnations = [&] { return std::pair(replica_on(1)->peer(), replica_on(2)->peer()); };
+  const auto before = incarnations();
+  damage(1);
+  damage(2);
+  world.run_for(60 * kSecond);
+  ASSERT_TRUE(replica_on(1) && replica_on(2));
+  EXPECT_EQ(incarnations(), before);
+  EXPECT_THAT(problems(), HasSubstr("no intact copy"));
+}
+
 TEST_P(StoreReplicas, DamageThatTheUpkeepMeetsIsReportedAtOnce) {
   place({1});
   ASSERT_TRUE(settles_on({1})) << problems();
-  // A replica scrubs when it starts, and then not for kScrubPause.
+  // A replica scrubs when it starts, and then not for kPassPause.
   stop(1);
-  const TimeNs next_scrub = world.now() + stores::kScrubPause;
+  const TimeNs next_scrub = world.now() + node::Scrubber::kPassPause;
   start(1);
   ASSERT_TRUE(settles_on({1})) << problems();
   world.run_for(kSecond);

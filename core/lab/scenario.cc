@@ -45,6 +45,7 @@
 #include "core/lab/workloads/quota_load.h"
 #include "core/lab/workloads/replica_load.h"
 #include "core/lab/workloads/revocation_load.h"
+#include "core/lab/workloads/rot.h"
 #include "core/lab/workloads/rpc_load.h"
 #include "core/lab/workloads/scope_load.h"
 #include "core/lab/workloads/scripts.h"
@@ -58,8 +59,7 @@ namespace {
 constexpr size_t kNodesMax = 9;
 constexpr DurationNs kDurationMax = 24 * 3600 * kSecond;
 constexpr DurationNs kSetUpLimit = 60 * kSecond;
-// So many seeds in a row share one world, to cancel its work at every point.
-constexpr uint64_t kInjectionSeeds = 128;
+constexpr uint64_t kInjectionSeeds = 128;  // in a row share one world, to cancel its work at every point
 
 struct Scenario {
   ScenarioInfo info;
@@ -322,6 +322,12 @@ const std::vector<Scenario>& table() {
                  Fault::failed_sync, Fault::full_disk, Fault::bit_flip, Fault::buggify}),
        .cluster = {.log_entries_max = 100},
        .script = mixed},
+      {.info = {"mending", "states rot and change; each member mends itself, and no damage spreads"},
+       .duration = 30 * kSecond,
+       .faults = only({Fault::partition, Fault::crash, Fault::power_cut, Fault::pause, Fault::buggify}),
+       .script = mixed,
+       .happens = rot_state,
+       .adapt = adapt_for_mending},
       {.info = {"backup",
                 "backups are made while members fail, and what begins with them has what there was"},
        .faults = only({Fault::partition, Fault::one_way, Fault::loss, Fault::latency, Fault::crash,

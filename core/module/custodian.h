@@ -83,6 +83,8 @@ class Capture {
   virtual ~Capture() = default;
   // Empty after the last record.
   virtual rt::Task<Result<Bytes>> next(rt::Cx& cx) = 0;
+  // It leaves out damaged keys and lists them, which older releases would not notice.
+  virtual bool may_lack_keys() const { return false; }
 };
 
 class Custodian {

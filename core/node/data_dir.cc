@@ -14,12 +14,24 @@
 #include <filesystem>
 
 #include "core/base/fork.h"
+#include "core/base/memory_budget.h"
 #include "core/journal/posix_directory.h"
 
 namespace aspen::node {
 namespace {
 
 namespace fs = std::filesystem;
+
+constexpr const char* kState = "/state";
+constexpr const char* kStateCopy = "/state.copy";
+constexpr const char* kDamagedState = "/state.damaged";
+
+Result<> remove_folder(const std::string& path) {
+  std::error_code error;
+  fs::remove_all(path, error);
+  if (error) return fail(Code::IO, "cannot remove {}: {}", path, error.message());
+  return {};
+}
 
 std::unexpected<Error> io_error(const char* what, const std::string& path) {
   return fail(Code::IO, "{} {}: {}", what, path, std::strerror(errno));
@@ -183,12 +195,39 @@ Result<std::unique_ptr<journal::Directory>> DataDir::open_files(const std::strin
   return journal::PosixDirectory::at(path);
 }
 
-Result<std::unique_ptr<store::Store>> DataDir::open_state(size_t cache_bytes) {
-  std::string path = path_ + "/state";
+Result<std::unique_ptr<store::Store>> DataDir::open_state_in(const std::string& path,
+                                                             size_t cache_bytes) const {
   ASPEN_CHECK(claim(path));
   store::RocksOptions options{.path = path};
-  if (cache_bytes > 0) options.cache_bytes = cache_bytes;
+  options.cache_bytes =
+      cache_bytes > 0 ? cache_bytes : fit_memory(MemoryPart::store_cache, options.cache_bytes);
+  options.memtable_bytes = fit_memory(MemoryPart::buffer, options.memtable_bytes);
   return store::open_rocksdb(options);
+}
+
+Result<std::unique_ptr<store::Store>> DataDir::open_state(size_t cache_bytes) {
+  return open_state_in(path_ + kState, cache_bytes);
+}
+
+Result<std::unique_ptr<store::Store>> DataDir::open_state_copy() {
+  constexpr size_t kCacheBytes = 4U << 20U;
+  ASPEN_CHECK(remove_folder(path_ + kStateCopy));
+  return open_state_in(path_ + kStateCopy, kCacheBytes);
+}
+
+// A crash between the two renames leaves no state, which is mended as a damaged one is.
+Result<> DataDir::replace_state() {
+  const std::string state = path_ + kState;
+  ASPEN_CHECK(remove_folder(path_ + kDamagedState));
+  if (::rename(state.c_str(), (path_ + kDamagedState).c_str()) != 0)
+    return io_error("cannot set aside", state);
+  if (::rename((path_ + kStateCopy).c_str(), state.c_str()) != 0) return io_error("cannot replace", state);
+  return sync_directory(path_);
+}
+
+Result<> DataDir::erase_spare_states(bool also_damaged) {
+  ASPEN_CHECK(remove_folder(path_ + kStateCopy));
+  return also_damaged ? remove_folder(path_ + kDamagedState) : Result<>();
 }
 
 Result<std::unique_ptr<store::Store>> DataDir::open_store(uint64_t id, size_t cache_bytes) {
@@ -203,14 +242,11 @@ Result<std::unique_ptr<store::Store>> DataDir::open_store(uint64_t id, size_t ca
 // Renamed first, so that a crash leaves no part of a state under its id.
 Result<> DataDir::erase_store(uint64_t id) {
   const std::string folder = path_ + "/stores", erased = folder + "/erased";
-  std::error_code error;
-  fs::remove_all(erased, error);
+  (void)remove_folder(erased);
   if (::rename(fmt::format("{}/{}", folder, id).c_str(), erased.c_str()) != 0)
     return errno == ENOENT ? Result<>() : io_error("cannot erase a store in", folder);
   ASPEN_CHECK(sync_directory(folder));
-  fs::remove_all(erased, error);
-  if (error) return fail(Code::IO, "cannot remove {}: {}", erased, error.message());
-  return {};
+  return remove_folder(erased);
 }
 
 Result<std::vector<uint64_t>> DataDir::stores() {

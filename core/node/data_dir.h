@@ -36,6 +36,9 @@ class DataDir final : public Home {
   Result<std::unique_ptr<journal::Directory>> open_groups() override;
   Result<std::unique_ptr<journal::Directory>> open_files(const std::string& name) override;
   Result<std::unique_ptr<store::Store>> open_state(size_t cache_bytes) override;
+  Result<std::unique_ptr<store::Store>> open_state_copy() override;
+  Result<> replace_state() override;
+  Result<> erase_spare_states(bool also_damaged) override;
   Result<std::unique_ptr<store::Store>> open_store(uint64_t id, size_t cache_bytes) override;
   Result<> erase_store(uint64_t id) override;
   Result<std::vector<uint64_t>> stores() override;
@@ -50,6 +53,7 @@ class DataDir final : public Home {
   DataDir(std::string path, int lock_fd, bool created)
       : path_(std::move(path)), lock_fd_(lock_fd), created_(created) {}
   Result<> load();
+  Result<std::unique_ptr<store::Store>> open_state_in(const std::string& path, size_t cache_bytes) const;
 
   std::string path_;
   int lock_fd_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/defaults_gen.h"
 #include "core/base/limit_settings.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
@@ -228,7 +229,7 @@ Result<> Engine::open_endpoint() {
   net::Subprotocol store{.id = kStore, .version_max = std::max(kv::kCutScansVersion, kv::kClusterVersionMax)};
   net::Subprotocol watch{.id = kWatch};
   net::Subprotocol system_watch{.id = kSystemWatch};
-  net::Subprotocol backup{.id = kBackup, .version_max = kv::kClusterVersionMax};
+  net::Subprotocol backup{.id = kBackup, .version_max = std::max(kLostKeysVersion, kv::kClusterVersionMax)};
   if (is_member()) {
     raft.required_roles = snapshot.required_roles = crypto::kRoleMember;
     store.required_roles = watch.required_roles = system_watch.required_roles = backup.required_roles =
@@ -330,6 +331,7 @@ Result<> Engine::open_replica() {
   ReplicaOptions options{std::move(group), options_.cache_bytes, options_.member_reads, options_.history,
                          &module::schema()};
   options.object_capacity_bytes = options_.object_capacity_bytes;
+  options.mends = options_.defaults.is_on(defaults::kMendsState);
   ASPEN_TRY(replica_, Replica::open(platform_, background_, *home_, *links_, *logs_, std::move(options)));
   replica_->version().is_held = [this] { return modules_->get<upgrade::Upgrades>().is_held(); };
   ASPEN_CHECK(begin_replica());
@@ -341,6 +343,34 @@ Result<> Engine::open_replica() {
     watch_service_[keyspace] = std::make_unique<WatchService>(platform_.executor(), *replica_, keyspace);
   }
   return {};
+}
+
+void Engine::start_replica() {
+  links_->attach(endpoint_.get());
+  background_.spawn("store", [this](rt::Cx& cx) { return replica_->keep(cx); });
+  background_.spawn("steps", [this](rt::Cx& cx) { return service_->steps().run(cx); });
+  background_.spawn("groups", [this](rt::Cx& cx) {
+    auto has_removed = [this](const NodeId& node) {
+      const raft::Config& config = replica_->driver().core().committed_config();
+      return config.find(node) == nullptr &&
+             std::ranges::count(config.removed, node, &raft::RemovedMember::node) > 0;
+    };
+    return groups_->keep(cx, {has_removed, [this] { return replica_->driver().failure().has_value(); }});
+  });
+  for (kv::Keyspace keyspace : kv::kKeyspaces) {
+    background_.spawn("leases", [this, keyspace](rt::Cx& cx) { return replica_->leases(keyspace).run(cx); });
+  }
+  background_.spawn("log check", [this](rt::Cx& cx) {
+    return logs_->verify(cx, replica_->background(), [this](const Error& error) {
+      replica_->driver().storage_failed(error);
+      groups_->storage_failed(error);
+    });
+  });
+  background_.spawn("scrubber", [this](rt::Cx& cx) {
+    return replica_->scrubber().run(cx, *member_router_, [] { return size_t{1}; });
+  });
+  mender_ = std::make_unique<Mender>(*replica_, *backups_, *home_, options_.cache_bytes);
+  background_.spawn("mender", [this](rt::Cx& cx) { return mender_->run(cx); });
 }
 
 Result<> Engine::begin_replica() {
@@ -397,34 +427,12 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
     watch_client_[keyspace]->attach(watch_service_[keyspace].get());
   }
   open_watches_ = std::make_unique<OpenWatches>(*watch_client_.user);
-  if (replica_) {
-    links_->attach(endpoint_.get());
-    background_.spawn("store", [this](rt::Cx& cx) { return replica_->keep(cx); });
-    background_.spawn("steps", [this](rt::Cx& cx) { return service_->steps().run(cx); });
-    background_.spawn("groups", [this](rt::Cx& cx) {
-      auto has_removed = [this](const NodeId& node) {
-        const raft::Config& config = replica_->driver().core().committed_config();
-        return config.find(node) == nullptr &&
-               std::ranges::count(config.removed, node, &raft::RemovedMember::node) > 0;
-      };
-      return groups_->keep(cx, {has_removed, [this] { return replica_->driver().failure().has_value(); }});
-    });
-    for (kv::Keyspace keyspace : kv::kKeyspaces) {
-      background_.spawn("leases",
-                        [this, keyspace](rt::Cx& cx) { return replica_->leases(keyspace).run(cx); });
-    }
-    background_.spawn("log check", [this](rt::Cx& cx) {
-      return logs_->verify(cx, replica_->background(), [this](const Error& error) {
-        replica_->driver().storage_failed(error);
-        groups_->storage_failed(error);
-      });
-    });
-  }
+  if (replica_) start_replica();
   if (data_member_) start_data_member();
   if (endpoint_) background_.spawn("expiry", [this](rt::Cx& cx) { return end_expired(cx); });
   if (endpoint_ && is_member())
     background_.spawn("second cluster", [this](rt::Cx& cx) { return successors_->watch(cx); });
-  renewer_ = std::make_unique<LeaseRenewer>(platform_.executor(), *router_);
+  renewer_ = std::make_unique<LeaseRenewer>(platform_.executor(), *router_, options_.defaults);
   background_.spawn("lease renewal", [this](rt::Cx& cx) { return renewer_->run(cx); });
   background_.spawn("history holds", [this](rt::Cx& cx) { return router_->history.run(cx, *router_); });
   background_.spawn("leader watch", [this](rt::Cx& cx) { return router_->watch_leader(cx); });
@@ -553,6 +561,7 @@ rt::Task<Result<>> Engine::close(rt::Cx& cx) {
   watch_client_ = {};
   watch_service_ = {};
   service_.reset();
+  mender_.reset();
   backups_.reset();
   restored_from_.reset();
   backup_lane_.reset();

@@ -19,6 +19,7 @@
 
 #include "core/backup/backup_reader.h"
 #include "core/backup/backups.h"
+#include "core/backup/mender.h"
 #include "core/group/groups.h"
 #include "core/group/platform.h"
 #include "core/group/program_machine.h"
@@ -129,6 +130,7 @@ class Engine final : public module::Host {
   Result<> open_endpoint();
   std::function<void(net::Stream&)> when_up(std::function<void(net::Stream&)> accept);
   Result<> open_replica();
+  void start_replica();
   rt::Task<Result<>> serve(rt::Cx& cx);
   Result<> check_invitation() const;
   Result<> check_grant() const;
@@ -200,6 +202,7 @@ class Engine final : public module::Host {
   std::unique_ptr<Replica> replica_;
   std::unique_ptr<rt::Lane> backup_lane_;  // finishes what it runs before the replica goes
   std::unique_ptr<Backups> backups_;
+  std::unique_ptr<Mender> mender_;
   std::unique_ptr<Service> service_;
   kv::PerKeyspace<std::unique_ptr<WatchService>> watch_service_;
   kv::PerKeyspace<std::unique_ptr<WatchClient>> watch_client_;

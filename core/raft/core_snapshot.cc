@@ -9,7 +9,7 @@
 namespace aspen::raft {
 
 SnapshotMeta Core::snapshot_meta(Index index) const {
-  ASPEN_ASSERT(index <= applied_ && log_.term_at(index).has_value());
+  ASPEN_ASSERT(index <= handed_out_ && log_.term_at(index).has_value());
   bool is_base = index == log_.snapshot().index;
   return {.index = index,
           .term = *log_.term_at(index),

@@ -5,6 +5,7 @@
 #include "core/base/assert.h"
 #include "core/base/buggify.h"
 #include "core/base/log.h"
+#include "core/base/memory_budget.h"
 #include "core/base/mutant.h"
 #include "core/raft/limits.h"
 
@@ -42,6 +43,14 @@ bool only_commands(const LogWrite& write) {
                              [](const EntryPtr& entry) { return entry->kind == EntryKind::command; });
 }
 
+// A state that is older than the log will be replaced by one that is not.
+Core make_core(Options options, Durable durable, Index applied, TimeNs now) {
+  applied = std::max(applied, durable.snapshot.index);
+  if (options.appends_in_flight_bytes_max == 0)
+    options.appends_in_flight_bytes_max = fit_memory(MemoryPart::buffer, limits::kAppendsInFlightBytesMax);
+  return {std::move(options), std::move(durable), applied, now};
+}
+
 }  // namespace
 
 Error Driver::not_leader(Applied applied) {
@@ -52,7 +61,7 @@ Error Driver::not_leader(Applied applied) {
 }
 
 // A crash between a restore and the log's reset leaves a state machine that is ahead of its log.
-Result<Durable> Driver::load(LogStore& log, const StateMachine& machine) {
+Result<Durable> Driver::load(LogStore& log, const StateMachine& machine, bool may_halt) {
   ASPEN_TRY(Durable durable, log.load());
   Index last = durable.entries.empty() ? durable.snapshot.index : durable.entries.back()->index;
   std::optional<SnapshotMeta> restored = machine.restored();
@@ -68,7 +77,7 @@ Result<Durable> Driver::load(LogStore& log, const StateMachine& machine) {
     return fail(Code::CORRUPT, "the state has applied entry {} but the log ends at {}", machine.applied(),
                 last);
   }
-  if (machine.applied() < durable.snapshot.index) {
+  if (machine.applied() < durable.snapshot.index && !may_halt) {
     return fail(
         Code::CORRUPT,
         "the state has applied entry {} but the log begins after {}; a member whose network lives on may be "
@@ -86,12 +95,13 @@ Driver::Driver(rt::Executor& executor, rt::Lane& background, LogStore& log, Stat
       machine_(machine),
       transport_(transport),
       options_(std::move(options)),
-      core_(options_.core, std::move(durable), machine.applied(), executor.now()),
+      core_(make_core(options_.core, std::move(durable), machine.applied(), executor.now())),
       turn_([this] { turn(); }),
       timer_(executor, [this] { wake(); }),
       apply_step_(kApplyStepMax),
       turned_at_(executor.now()),
-      unfinished_(executor) {
+      unfinished_(executor),
+      queued_bytes_max_(fit_memory(MemoryPart::queued_commands, limits::kProposalsQueuedBytesMax)) {
   log_.reopen();
   wake();
 }
@@ -118,7 +128,7 @@ WallNs Driver::stamp() {
 bool Driver::behind() const {
   if (leader() == kNobody || core_.role() == Role::leader || ASPEN_MUTANT("raft-driver-never-behind"))
     return false;
-  return standing().slow || write_is_stalled() || lag_.at(awake_) >= kLagMax;
+  return !damage_.empty() || standing().slow || write_is_stalled() || lag_.at(awake_) >= kLagMax;
 }
 
 void Driver::recall_commit(Index index, Term term) {
@@ -193,7 +203,7 @@ bool Driver::takes_without_room(size_t bytes) {
     roomless_bytes_ = 0;
     return true;
   }
-  const size_t most = std::min(options_.log_bytes_max, limits::kProposalsQueuedBytesMax);
+  const size_t most = std::min(options_.log_bytes_max, queued_bytes_max_);
   if (roomless_bytes_ + bytes > most && !ASPEN_MUTANT("raft-driver-log-takes-the-last-room")) return false;
   roomless_bytes_ += bytes;
   return true;
@@ -229,10 +239,10 @@ void Driver::propose(Bytes command, Reply reply, Adds adds) {
   if (!room && !ASPEN_MUTANT("raft-driver-fills-the-disk")) return reply(std::unexpected(room.error()));
   // The core would refuse all commands of this turn, not only the excess.
   const size_t queued = proposals_bytes_ + uncommitted_bytes_;
-  bool full = queued + command.size() > limits::kProposalsQueuedBytesMax;
+  bool full = queued + command.size() > queued_bytes_max_;
   if (full || ASPEN_BUGGIFY("raft-driver-proposals-full")) {
-    return reply(fail(Code::OVERLOADED, "{} bytes of commands are queued; at most {}", queued,
-                      limits::kProposalsQueuedBytesMax));
+    return reply(
+        fail(Code::OVERLOADED, "{} bytes of commands are queued; at most {}", queued, queued_bytes_max_));
   }
   proposals_bytes_ += command.size();
   proposals_.emplace_back(std::move(command), std::move(reply));
@@ -264,9 +274,9 @@ std::optional<uint64_t> Driver::little_room() const {
 }
 
 Result<> Driver::check_room_for_log() const {
-  if (committed_bytes_ > limits::kProposalsQueuedBytesMax) {
+  if (committed_bytes_ > queued_bytes_max_) {
     return fail(Code::OVERLOADED, "{} bytes of commands wait for this member's state; at most {}",
-                committed_bytes_, limits::kProposalsQueuedBytesMax);
+                committed_bytes_, queued_bytes_max_);
   }
   ASPEN_CHECK(log_.check_room());
   return check_log();
@@ -286,6 +296,10 @@ void Driver::change_members(std::vector<Member> members, ReadReady done, ChangeV
   if (failure_) return done(std::unexpected(*failure_));
   if (closing_) return done(std::unexpected(Error(Code::SHUTDOWN, Applied::NO, "the node is closing")));
   if (core_.quiet()) end_quiet();
+  if (Result<> allowed = check_may_add(members); !allowed) {
+    wake();
+    return done(std::move(allowed));
+  }
   auto index =
       core_.propose_config(std::move(members), standing().wall_now(executor_.env()), executor_.now(), via);
   if (!index) return done(std::unexpected(index.error()));
@@ -338,6 +352,7 @@ bool Driver::write_is_stalled() const {
 
 // What keeps this member from doing a leader's work.
 std::string Driver::find_trouble() const {
+  if (!damage_.empty()) return damage_;
   if (auto room = check_room(); !room) return room.error().message;
   if (auto room = machine_.check_room_for_data(0); !room) return room.error().message;
   if (write_is_stalled()) {
@@ -594,12 +609,12 @@ void Driver::write_done(std::vector<Write> writes, const Result<>& result) {
 void Driver::apply() {
   if (committed_.empty()) applied_at_ = awake_;
   if (committed_.empty() || ASPEN_BUGGIFY("raft-driver-apply-late")) return;
-  if (pool_ && !prefetching_ && machine_.ready() && pool_->enlist(applier_, committed_.size())) return;
+  if (pool_ && !prefetching_ && may_apply() && pool_->enlist(applier_, committed_.size())) return;
   const TimeNs began = executor_.env().now();
   const size_t most = ASPEN_BUGGIFY("raft-driver-apply-one") ? 1 : kApplyEntriesMax;
   const Index last = committed_.front()->index + most;
   for (TimeNs now = began; now - began < kApplyTime;) {
-    if (prefetching_) return;
+    if (prefetching_ || halted_ || paused_) return;
     if (!machine_.ready() && !ASPEN_MUTANT("raft-driver-waits-for-the-state")) return;
     applied_at_ = awake_;
     apply_some(prefetched_ > 0 ? prefetched_ : std::min(apply_step_, most));
@@ -619,7 +634,7 @@ void Driver::adapt_step(DurationNs took) {
 }
 
 ApplyPool::Step Driver::pooled_step() {
-  if (committed_.empty() || frozen() || prefetching_ || !machine_.ready()) return {};
+  if (committed_.empty() || frozen() || prefetching_ || !may_apply()) return {};
   applied_at_ = awake_;
   struct Progress {
     std::vector<EntryPtr> entries;
@@ -680,7 +695,13 @@ void Driver::apply_some(size_t most) {
     }
   }
   auto replies = machine_.apply(entries);
-  if (!replies) return fail_stop(replies.error());
+  if (!replies) {
+    halted_ = true;
+    committed_.insert(committed_.begin(), entries.begin(), entries.end());
+    for (const EntryPtr& entry : entries) committed_bytes_ += entry->size_bytes();
+    if (!survives(replies.error(), true)) fail_stop(replies.error());
+    return;
+  }
   core_.applied(entries.back()->index);
   for (size_t i = 0; i < entries.size(); ++i) {
     const Entry& entry = *entries[i];

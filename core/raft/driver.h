@@ -37,6 +37,10 @@
 // Failure: an error of the log store or the state machine stops the driver for good (fail-stop): it answers
 // everything that waits with that error, sends nothing more, and tells `on_failure`.
 //
+// Damage: the log does not depend on the state. So the owner may let a member with a damaged state go on. It
+// votes and stores entries, but avoids leading and sends no snapshot. If applying fails, it halts until the
+// state is replaced (driver_damage.cc).
+//
 // Thread safety: none; the executor's thread. A callback may run inside the call it was given to, when there
 // is nothing to wait for; it may call the driver, but not destroy it.
 #pragma once
@@ -95,7 +99,8 @@ class Driver {
 
   // What a driver goes on with: the log, brought in line with the state machine (a restore that it has not
   // heard of). Blocks on the disk; on any thread, while nobody else uses the two. Errors: CORRUPT, IO.
-  static Result<Durable> load(LogStore& log, const StateMachine& machine);
+  // With `may_halt`, a state that is older than the log is no error, and the driver begins halted.
+  static Result<Durable> load(LogStore& log, const StateMachine& machine, bool may_halt = false);
   // `durable` is from load(). All references outlive the driver. `background` is for what takes long
   // (flushes, snapshots) and must not delay the log.
   Driver(rt::Executor& executor, rt::Lane& background, LogStore& log, StateMachine& machine,
@@ -145,6 +150,22 @@ class Driver {
   // The state machine's store failed in a source or a sink of a snapshot, or the log was found damaged: this
   // member stops, as when they fail in its own hands.
   void storage_failed(const Error& error) { fail_stop(error); }
+  // The same for a read of the state, unless it has met damage with which the member goes on.
+  void read_failed(const Error& error);
+  // Whether the member goes on after the state has met that damage. `halts`: nothing can be applied any more.
+  std::function<bool(const Error&, bool halts)> survives_damage;
+  // What is wrong with the state; empty: nothing.
+  void set_damage(std::string damage);
+  const std::string& damage() const { return damage_; }
+  bool halted() const { return halted_; }
+  // While a copy of the state is made, nothing is applied and no snapshot is taken over.
+  void pause(bool paused);
+  bool paused() const { return paused_; }
+  // The state may be replaced by one of an entry from its own applied() up to this.
+  Index known_commit() const {
+    return committed_.empty() ? core_.status().applied : committed_.back()->index;
+  }
+  void state_replaced();
   // This member is one no more, and stops.
   void removed(const Error& error) { fail_stop(error); }
   void install_snapshot(Message offer, std::shared_ptr<SnapshotSink> sink,
@@ -239,6 +260,11 @@ class Driver {
   bool given_up_on_close(const Result<>& result) const;
   void begin_install();
   void install_done(const std::shared_ptr<Install>& install, const Result<>& result);
+  bool survives(const Error& error, bool halts) const;
+  bool may_apply() const { return !halted_ && !paused_ && machine_.ready(); }
+  Result<> check_may_add(const std::vector<Member>& members) const;
+  void skip_applied();
+  size_t held_bytes_max() const;
   void fail_stop(const Error& error);
   void finish_close();
   bool frozen() const { return installing_ || failure_.has_value() || closing_; }
@@ -293,6 +319,10 @@ class Driver {
   bool was_leader_ = false;
   uint64_t wakes_ = 0;         // that on_wake was called for
   size_t roomless_bytes_ = 0;  // of entries taken since the state has no room
+  std::string damage_;
+  bool halted_ = machine_.applied() + 1 < core_.first_index();
+  bool paused_ = false;
+  const size_t queued_bytes_max_;
   std::string trouble_;
   DurationNs troubled_at_ = 0;  // by awake_
   TimeNs hand_over_after_ = 0;

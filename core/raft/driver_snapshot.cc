@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "core/base/buggify.h"
+#include "core/base/memory_budget.h"
 #include "core/base/mutant.h"
 #include "core/raft/driver.h"
 #include "core/raft/limits.h"
@@ -15,12 +16,15 @@ constexpr size_t kKeptForFollowers = 4;
 constexpr size_t kKeptForNewcomers = 16;
 // What is more is not cut, because the state is not saved, and would take the other groups' room.
 constexpr size_t kKeptForTheState = 20;
+constexpr DurationNs kForcedCompactionPause = 5 * kSecond;
 
 }  // namespace
 
 // --- to others ---
 
 void Driver::send_snapshot(Message offer) {
+  if (halted_ || (!damage_.empty() && !ASPEN_MUTANT("raft-damaged-state-is-copied")))
+    return core_.snapshot_sent(offer.to, false, executor_.now());
   auto copy = unfinished_.take_copy(offer.to, core_.first_index() - 1);
   if (!copy) {
     auto source = machine_.snapshot();
@@ -50,7 +54,7 @@ void Driver::snapshot_sent(const Message& offer, std::shared_ptr<SnapshotSource>
 // --- from the leader ---
 
 Result<IncomingSnapshot> Driver::receive_snapshot(const Message& offer) {
-  if (frozen() || ASPEN_BUGGIFY("raft-driver-snapshot-refused")) {
+  if (frozen() || paused_ || ASPEN_BUGGIFY("raft-driver-snapshot-refused")) {
     return fail(Code::UNAVAILABLE, "this member takes no messages at the moment");
   }
   // Also when it is not wanted: the core's answer tells the leader how far this member is.
@@ -83,7 +87,7 @@ void Driver::install_snapshot(Message offer, std::shared_ptr<SnapshotSink> sink,
                               std::move_only_function<void(Result<>)> done) {
   receiving_ = false;
   bool wanted = core_.snapshot_wanted(offer) || ASPEN_MUTANT("raft-driver-stale-snapshot-installed");
-  if (frozen() || !wanted) {
+  if (frozen() || paused_ || !wanted) {
     return done(fail(Code::UNAVAILABLE, "the snapshot is no longer wanted"));
   }
   installing_ = true;
@@ -120,10 +124,7 @@ void Driver::begin_install() {
 void Driver::install_done(const std::shared_ptr<Install>& install, const Result<>& result) {
   installing_ = false;
   if (result) {
-    // The snapshot has what was committed, but not its replies.
-    committed_.clear();
-    committed_bytes_ = 0;
-    prefetched_ = 0;
+    skip_applied();
     const Error in_doubt = not_leader(Applied::MAYBE);
     for (auto& [index, reply] : std::exchange(waiting_, {})) reply(std::unexpected(in_doubt));
     for (auto& [index, done] : std::exchange(changes_, {})) done(std::unexpected(in_doubt));
@@ -136,11 +137,15 @@ void Driver::install_done(const std::shared_ptr<Install>& install, const Result<
 
 // --- compaction ---
 
+size_t Driver::held_bytes_max() const {
+  return fit_memory(MemoryPart::held_log, log_.share_bytes());
+}
+
 // Whether the log has so many times what it should.
 bool Driver::log_is_over(size_t times) const {
   const Index count = core_.last_index() - core_.first_index() + 1;
   return count > times * options_.log_entries_max ||
-         core_.log_size_bytes() > std::min(times * options_.log_bytes_max, log_.share_bytes());
+         core_.log_size_bytes() > std::min(times * options_.log_bytes_max, held_bytes_max());
 }
 
 // Half of the log stays, and what others are still to get from it, while it does not grow too large.
@@ -155,6 +160,7 @@ Result<> Driver::check_log() const {
 
 Index Driver::compactable() const {
   const Index half = core_.last_index() - (core_.last_index() - core_.first_index() + 1) / 2;
+  if (machine_.unrepeatable() >= core_.first_index()) return std::max(half, machine_.unrepeatable());
   if (ASPEN_MUTANT("raft-driver-compacts-what-followers-need")) return half;
   // A copy whose stream broke is sent again, with what comes after it.
   const Index needed = std::min(half, unfinished_.oldest_copy());
@@ -165,10 +171,12 @@ Index Driver::compactable() const {
 
 void Driver::maybe_compact() {
   const Index count = core_.last_index() - core_.first_index() + 1;
-  bool over = log_is_over(1) || ASPEN_BUGGIFY("raft-driver-compact-early");
-  if (!over || compacting_ || frozen() || executor_.now() < compact_after_) return;
+  const bool must = !frozen() && machine_.unrepeatable() >= core_.first_index();
+  bool over = must || log_is_over(1) || ASPEN_BUGGIFY("raft-driver-compact-early");
+  if (!over || compacting_ || frozen() || halted_ || executor_.now() < compact_after_) return;
   // For little, one flush would follow the other.
-  if (std::min(machine_.applied(), compactable()) < core_.first_index() + count / 4) return;
+  if (!must && std::min(machine_.applied(), compactable()) < core_.first_index() + count / 4) return;
+  if (must) compact_after_ = executor_.now() + kForcedCompactionPause;
   compacting_ = true;
   auto durable = std::make_shared<Result<Index>>(0);
   auto flush = [this, durable] {
@@ -180,7 +188,10 @@ void Driver::maybe_compact() {
 
 void Driver::compact_done(const Result<Index>& durable) {
   const bool no_room = !durable && durable.error().code == Code::OVERLOADED;
-  if (!durable && !no_room) fail_stop(durable.error());
+  if (!durable && !no_room) {
+    halted_ = true;
+    if (!survives(durable.error(), true)) fail_stop(durable.error());
+  }
   Index target = durable ? std::min(*durable, compactable()) : 0;
   if (target < core_.first_index()) compact_after_ = executor_.now() + limits::kLogRoomPeriod;
   bool forgone = ASPEN_BUGGIFY("raft-driver-compact-forgone");  // flushed for nothing, as before a crash

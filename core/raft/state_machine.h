@@ -100,6 +100,9 @@ class StateMachine {
   // What the last finished restore stood for. After a crash between a restore and the log's reset, the
   // driver repairs the log from it.
   virtual std::optional<SnapshotMeta> restored() const = 0;
+  // The latest entry that another replica would not apply as this one has; 0: none. It must leave the log
+  // before a member is added.
+  virtual Index unrepeatable() const { return 0; }
   // A hash of the state, equal on replicas with equal applied(). Slow; for tests and `aspen verify`.
   virtual Result<Bytes> fingerprint() = 0;
 };

@@ -65,6 +65,7 @@ rt::Task<Result<>> Mover::move(rt::Cx& cx) {
     target_until_ = verdict_until_ = 0;
   }
   if (!is_moving()) co_return Result<>();
+  const bool has_waited = target_until_ != 0 && cx.now() >= target_until_;
   if (cx.now() >= target_until_) {
     target_ = open_group()->driver().core().commit();
     target_until_ = cx.after(kCatchUpTime);
@@ -78,8 +79,11 @@ rt::Task<Result<>> Mover::move(rt::Cx& cx) {
   // The next leader verifies its own copy.
   const bool yields =
       step.action == Step::Action::hand_over || (step.action == Step::Action::verify && damage_);
-  if (yields && step.heir != raft::kNobody) co_return open_group()->driver().transfer_leadership(step.heir);
-  co_return Result<>();
+  if (!yields || step.heir == raft::kNobody) co_return Result<>();
+  // A damaged heir hands back at once. It needs a leader that stays, so that it can resign.
+  raft::Driver& driver = open_group()->driver();
+  if (driver.status().progress.at(step.heir).reluctant && !has_waited) co_return Result<>();
+  co_return driver.transfer_leadership(step.heir);
 }
 
 }  // namespace aspen::replicas

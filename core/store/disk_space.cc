@@ -48,8 +48,13 @@ uint64_t volume_bytes(const std::string& path) {
 }
 
 DiskSpace::DiskSpace(rocksdb::DB& db, std::string path, size_t layer_bytes, size_t file_bytes,
-                     const ValueFiles& values)
-    : db_(db), path_(std::move(path)), layer_bytes_(layer_bytes), file_bytes_(file_bytes), values_(values) {
+                     const ValueFiles& values, const std::atomic<bool>& is_damaged)
+    : db_(db),
+      path_(std::move(path)),
+      layer_bytes_(layer_bytes),
+      file_bytes_(file_bytes),
+      values_(values),
+      is_damaged_(is_damaged) {
   look();
   thread_ = std::thread([this] { run(); });
 }
@@ -100,8 +105,8 @@ void DiskSpace::run() {
   while (!closing_) {
     lock.unlock();
     look();
-    if (!pass_ && is_little() && pass_is_due()) begin_pass();
-    const bool goes_on = pass_ && merge_piece();
+    if (!pass_ && (pass_is_wanted_.exchange(false) || (is_little() && pass_is_due()))) begin_pass();
+    const bool goes_on = pass_ && !is_damaged_ && merge_piece();
     lock.lock();
     if (goes_on || closing_) continue;
     changed_.wait_for(lock, is_little() ? std::chrono::milliseconds(kLookPeriodOfLittle) : kLookPeriod);
@@ -135,7 +140,7 @@ void DiskSpace::look() {
   const bool has_room = measure();
   lock.unlock();
   // A merge that finds no room is worse than none: RocksDB then wants twice as much for the next.
-  merges_itself(has_room);
+  merges_itself(has_room && !is_damaged_);
 }
 
 void DiskSpace::merges_itself(bool does) {

@@ -37,9 +37,9 @@ class DiskSpace {
 
   // The store writes `layer_bytes` at a time, and RocksDB merges into files of `file_bytes`. It was opened
   // with disable_auto_compactions, and begins to merge with the first look. Throws std::system_error when no
-  // thread can be started.
+  // thread can be started. Nothing is merged while `is_damaged`.
   DiskSpace(rocksdb::DB& db, std::string path, size_t layer_bytes, size_t file_bytes,
-            const ValueFiles& values);
+            const ValueFiles& values, const std::atomic<bool>& is_damaged);
   ~DiskSpace();
 
   // For so many bytes of new data there is room; 0 or less: for none.
@@ -54,6 +54,8 @@ class DiskSpace {
   };
   // spare() knows of it when this returns.
   void added(const NewFile& file);
+  // Merges everything into the last level, although there is room.
+  void merge_all() { pass_is_wanted_ = true; }
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -80,6 +82,8 @@ class DiskSpace {
   const uint64_t layer_bytes_;
   const uint64_t file_bytes_;
   const ValueFiles& values_;
+  const std::atomic<bool>& is_damaged_;
+  std::atomic<bool> pass_is_wanted_{false};
   std::atomic<int64_t> spare_{0};
   std::atomic<int64_t> plenty_{1};
   std::atomic<bool> closing_{false};

@@ -59,6 +59,8 @@ class LayeredIterator final : public Iterator {
   BytesView value() const override { return at_ == At::above ? above_.row().value() : below_->value(); }
   Result<> status() const override { return below_->status(); }
   std::optional<Bytes> stopped_at() const override { return stopped_at_; }
+  void skip_values() override { below_->skip_values(); }
+  Result<BytesView> load() override { return at_ == At::above ? value() : below_->load(); }
 
  private:
   enum class At : uint8_t { nothing, above, below };

@@ -13,6 +13,12 @@
 
 namespace aspen::store {
 
+// Before 8.7, an iterator that heeds range deletions can lose a read error, and then omits rows. From 8.0 on,
+// merges use such iterators too, and nothing outside RocksDB can guard those.
+inline constexpr bool kIteratorsLoseErrors = ROCKSDB_MAJOR < 8;
+static_assert(ROCKSDB_MAJOR != 8 || ROCKSDB_MINOR >= 7,
+              "RocksDB 8.0 to 8.6 can lose data when a merge meets a read error; use 7.8, or 8.7 or later");
+
 #if ROCKSDB_MAJOR >= 10
 using OpenedDb = std::unique_ptr<rocksdb::DB>;
 #else
@@ -26,6 +32,16 @@ inline rocksdb::Status open_db(const rocksdb::Options& options, const std::strin
                                      : rocksdb::DB::Open(options, path, &opened);
   db = std::unique_ptr<rocksdb::DB>(std::exchange(opened, nullptr));
   return status;
+}
+
+// Undoes one DisableFileDeletions().
+template <typename Db>
+void enable_file_deletions(Db& db) {
+  if constexpr (requires { db.EnableFileDeletions(false); }) {
+    (void)db.EnableFileDeletions(false);
+  } else {
+    (void)db.EnableFileDeletions();
+  }
 }
 
 // Makes this thread's iterators count skipped tombstones, which newer versions do not by default.

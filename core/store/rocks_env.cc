@@ -9,12 +9,17 @@
 #include <cerrno>
 #include <cstring>
 
+#include "core/base/mutant.h"
+#include "core/store/bad_sector.h"
+
 namespace aspen::store {
 namespace {
 
 using rocksdb::IOStatus;
 
 thread_local bool* read_refused = nullptr;  // of this thread's NoDiskWait
+thread_local TableAccesses accesses;
+thread_local bool keeps_tables = false;
 
 IOStatus refuse_read() {
   *read_refused = true;
@@ -31,6 +36,7 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
   IOStatus Read(uint64_t offset, size_t size, const rocksdb::IOOptions& /*options*/, rocksdb::Slice* result,
                 char* scratch, rocksdb::IODebugContext* /*debug*/) const override {
     *result = {scratch, 0};
+    ++accesses.all;
     if (read_refused != nullptr) {
       const iovec part{.iov_base = scratch, .iov_len = size};
       if (size > NoDiskWait::kReadBytesMax || ::preadv2(descriptor_, &part, 1, static_cast<off_t>(offset),
@@ -45,7 +51,10 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
           ::pread(descriptor_, scratch + done, size - done, static_cast<off_t>(offset + done));
       if (count == 0) break;
       if (count > 0) done += static_cast<size_t>(count);
-      if (count < 0 && errno != EINTR) return IOStatus::IOError("cannot read " + path_, std::strerror(errno));
+      if (count > 0 || errno == EINTR) continue;
+      ++accesses.failed;
+      return is_bad_sector(errno) ? IOStatus::Corruption("cannot read " + path_, std::strerror(errno))
+                                  : IOStatus::IOError("cannot read " + path_, std::strerror(errno));
     }
     *result = {scratch, done};
     return IOStatus::OK();
@@ -77,14 +86,34 @@ class TableFiles final : public rocksdb::FileSystemWrapper {
                                rocksdb::IODebugContext* debug) override {
     if (read_refused != nullptr) return refuse_read();
     const int descriptor = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+    ++accesses.all;
+    accesses.failed += descriptor < 0 ? 1 : 0;
     // RocksDB tells errors apart by its own codes.
     if (descriptor < 0) return FileSystemWrapper::NewRandomAccessFile(path, options, file, debug);
     *file = std::make_unique<TableFile>(path, descriptor);
     return IOStatus::OK();
   }
+
+  IOStatus DeleteFile(const std::string& path, const rocksdb::IOOptions& options,
+                      rocksdb::IODebugContext* debug) override {
+    if (keeps_tables && path.ends_with(".sst")) return IOStatus::OK();
+    return FileSystemWrapper::DeleteFile(path, options, debug);
+  }
 };
 
 }  // namespace
+
+const TableAccesses& table_accesses() {
+  return accesses;
+}
+
+KeptTables::KeptTables() {
+  keeps_tables = !ASPEN_MUTANT("store-failed-ingestion-removes-tables");
+}
+
+KeptTables::~KeptTables() {
+  keeps_tables = false;
+}
 
 rocksdb::Env* rocks_env() {
   // Never destroyed: RocksDB's threads may use it while the process exits.

@@ -8,10 +8,11 @@
 //   if (scope.refused()) ...  // the result means nothing; ask a worker thread
 //
 // On a file system without RWF_NOWAIT, every such read is refused.
-// Thread safety: any thread; a NoDiskWait affects only its own.
+// Thread safety: any thread; the scopes and counts concern only their own.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 
 namespace rocksdb {
 class Env;
@@ -21,6 +22,23 @@ namespace aspen::store {
 
 // Lives as long as the process.
 rocksdb::Env* rocks_env();
+
+// How often this thread has opened or read a table file, and how often that has failed.
+struct TableAccesses {
+  uint64_t all = 0;
+  uint64_t failed = 0;
+};
+const TableAccesses& table_accesses();
+
+// While it lives, this thread removes no table file. When an ingestion fails, RocksDB removes the new files,
+// although its manifest on the disk may name them. The next start removes those that it does not name.
+class KeptTables {
+ public:
+  KeptTables();
+  ~KeptTables();
+  KeptTables(const KeptTables&) = delete;
+  KeptTables& operator=(const KeptTables&) = delete;
+};
 
 // Requires: the thread has no other.
 class NoDiskWait {

@@ -6,6 +6,7 @@
 #include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
 #include <rocksdb/filter_policy.h>
+#include <rocksdb/listener.h>
 #include <rocksdb/perf_context.h>
 #include <rocksdb/sst_file_writer.h>
 #include <rocksdb/table.h>
@@ -22,10 +23,12 @@
 #include <thread>
 
 #include "core/base/log.h"
+#include "core/base/memory_budget.h"
 #include "core/base/mutant.h"
 #include "core/store/reserve.h"
 #include "core/store/rocks_compat.h"
 #include "core/store/rocks_env.h"
+#include "core/store/rocks_iterator.h"
 #include "core/store/rocks_process.h"
 #include "core/store/value_reader.h"
 
@@ -52,24 +55,6 @@ constexpr auto kMergePatience = std::chrono::seconds(10);  // without any progre
 
 std::string companion_path(const std::string& directory, int number) {
   return directory + kUnfinishedCompanion + (number > 0 ? std::to_string(number) : "");
-}
-
-rocksdb::Slice slice(BytesView bytes) {
-  return {bytes.data(), bytes.size()};
-}
-BytesView view(const rocksdb::Slice& slice) {
-  return {slice.data(), slice.size()};
-}
-
-std::unexpected<Error> failure(const rocksdb::Status& status, const std::string& path) {
-  if (status.IsNoSpace()) return fail(Code::OVERLOADED, "{}: the disk is full; make room", path);
-  if (status.IsCorruption()) return fail(Code::CORRUPT, "{}: {}", path, status.ToString());
-  if (status.IsIOError()) return fail(Code::IO, "{}: {}", path, status.ToString());
-  return fail(Code::INTERNAL, "{}: {}", path, status.ToString());
-}
-
-std::unexpected<Error> not_cached() {
-  return std::unexpected(Error(Code::UNAVAILABLE, "not cached"));
 }
 
 // RocksDB reports a held lock as an input/output error that only its text tells from others.
@@ -133,134 +118,37 @@ class ObsoleteFilters final : public rocksdb::CompactionFilterFactory {
   Store::Obsolete obsolete_;
 };
 
+// Without this, a merge that meets damage would make RocksDB refuse all further files.
+class MergeErrors final : public rocksdb::EventListener {
+ public:
+  void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* error) override {
+    if (reason != rocksdb::BackgroundErrorReason::kCompaction) return;
+    if (!error->IsCorruption() && !error->IsPathNotFound()) return;
+    *error = rocksdb::Status::OK();
+    met_damage = true;
+  }
+
+  std::atomic<bool> met_damage = false;
+};
+
 namespace {
-
-class RocksIterator : public Iterator {
- public:
-  RocksIterator(rocksdb::DB& db, const rocksdb::ReadOptions& options, const std::string& path,
-                KeyRange range = {})
-      : range_(std::move(range)), iterator_(db.NewIterator(bounded(options))), path_(path) {}
-
-  void seek(BytesView key) override { iterator_->Seek(slice(key)); }
-  void seek_for_prev(BytesView key) override { iterator_->SeekForPrev(slice(key)); }
-  void seek_to_last() override { iterator_->SeekToLast(); }
-  bool valid() const override { return iterator_->Valid(); }
-  void next() override { iterator_->Next(); }
-  void prev() override { iterator_->Prev(); }
-  BytesView key() const override { return view(iterator_->key()); }
-  BytesView value() const override { return view(iterator_->value()); }
-  Result<> status() const override {
-    rocksdb::Status status = iterator_->status();
-    if (!status.ok() && !status.IsIncomplete()) return failure(status, path_);
-    return {};
-  }
-  std::optional<Bytes> stopped_at() const override {
-    if (iterator_->Valid() || !iterator_->status().IsIncomplete()) return std::nullopt;
-    Bytes key;
-    iterator_->GetProperty("rocksdb.iterator.internal-key", &key);
-    return key;
-  }
-
- protected:
-  rocksdb::ReadOptions bounded(rocksdb::ReadOptions options) const {
-    if (!lower_.empty()) options.iterate_lower_bound = &lower_;
-    if (!upper_.empty()) options.iterate_upper_bound = &upper_;
-    return options;
-  }
-
- private:
-  const KeyRange range_;
-  const rocksdb::Slice lower_ = slice(range_.start);
-  const rocksdb::Slice upper_ = slice(range_.end);
-  std::unique_ptr<rocksdb::Iterator> iterator_;
-  const std::string& path_;  // the store's
-};
-
-// Fails when it finds that the block cache lacks its rows: before the first seek, or else after the move that
-// had to read a block.
-//
-// A kBlockCacheTier iterator serves only as a hint. Older versions of RocksDB can lose an error at a file
-// boundary, and would then skip the uncached rows silently.
-class CachedIterator final : public RocksIterator {
- public:
-  CachedIterator(rocksdb::DB& db, rocksdb::ReadOptions options, const std::string& path, KeyRange range)
-      : RocksIterator(db, options, path, std::move(range)) {
-    options.read_tier = rocksdb::kBlockCacheTier;
-    options.max_skippable_internal_keys = 1;
-    hint_.reset(db.NewIterator(bounded(options)));
-    enable_perf_counts();
-  }
-
-  void seek(BytesView key) override {
-    if (hint_) hint_->Seek(slice(key));
-    move([&] { RocksIterator::seek(key); });
-  }
-  void seek_for_prev(BytesView key) override {
-    if (hint_) hint_->SeekForPrev(slice(key));
-    move([&] { RocksIterator::seek_for_prev(key); });
-  }
-  void seek_to_last() override {
-    move([this] { RocksIterator::seek_to_last(); });
-  }
-  void next() override {
-    move([this] { RocksIterator::next(); });
-  }
-  void prev() override {
-    move([this] { RocksIterator::prev(); });
-  }
-  bool valid() const override { return !missed_ && RocksIterator::valid(); }
-  Result<> status() const override { return missed_ ? not_cached() : RocksIterator::status(); }
-  std::optional<Bytes> stopped_at() const override {
-    return missed_ ? std::nullopt : RocksIterator::stopped_at();
-  }
-
- private:
-  template <typename Step>
-  void move(const Step& step) {
-    if (hint_) {
-      const rocksdb::Status status = std::exchange(hint_, nullptr)->status();
-      missed_ = status.IsIncomplete() && !status.ToString().contains("Too many internal keys");
-    }
-    if (missed_) return;
-    const uint64_t before = counts_.block_read_count;
-    step();
-    missed_ = counts_.block_read_count != before;
-  }
-
-  std::unique_ptr<rocksdb::Iterator> hint_;  // until the first move
-  const rocksdb::PerfContext& counts_ = *rocksdb::get_perf_context();
-  bool missed_ = false;
-};
-
-Result<RowPtr> read(rocksdb::DB& db, const rocksdb::ReadOptions& options, BytesView key,
-                    const std::string& path) {
-  rocksdb::PinnableSlice value;
-  rocksdb::Status status = db.Get(options, db.DefaultColumnFamily(), slice(key), &value);
-  if (status.IsNotFound()) return RowPtr();
-  // In older versions, a file that is not open yields an empty value instead of Incomplete.
-  const bool missed = status.IsIncomplete() || (status.ok() && value.empty());
-  if (missed && options.read_tier == rocksdb::kBlockCacheTier) return not_cached();
-  if (!status.ok()) return failure(status, path);
-  return Row::make(key, view(value));
-}
 
 class RocksSnapshot final : public Reader {
  public:
-  RocksSnapshot(rocksdb::DB& db, const std::string& path) : db_(db), path_(path) {
-    options_.snapshot = db.GetSnapshot();
-  }
-  ~RocksSnapshot() override { db_.ReleaseSnapshot(options_.snapshot); }
+  explicit RocksSnapshot(const RocksRows& rows) : rows_(rows) { options_.snapshot = rows.db.GetSnapshot(); }
+  ~RocksSnapshot() override { rows_.db.ReleaseSnapshot(options_.snapshot); }
 
-  Result<RowPtr> find(BytesView key) const override { return read(db_, options_, key, path_); }
+  Result<RowPtr> find(BytesView key) const override {
+    return read_rocks(rows_.db, options_, key, rows_.path);
+  }
   std::unique_ptr<Iterator> iterate() const override {
     rocksdb::ReadOptions options = options_;
     options.fill_cache = false;  // a copy of everything would push out what is in use
-    return std::make_unique<RocksIterator>(db_, options, path_);
+    return iterate_rocks(rows_, options);
   }
 
  private:
-  rocksdb::DB& db_;
-  const std::string& path_;
+  const RocksRows rows_;
   rocksdb::ReadOptions options_;
 };
 
@@ -272,6 +160,9 @@ rocksdb::Options tuned_options(const RocksOptions& options) {
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(kBloomBitsPerKey));
   table.cache_index_and_filter_blocks = true;  // the cache then bounds them too
   table.pin_l0_filter_and_index_blocks_in_cache = true;
+  // In blocks, so that a get does not read a table's whole index and filter when the cache is small.
+  table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
+  table.partition_filters = true;
   table.format_version = 5;
 
   rocksdb::Options tuned;
@@ -319,6 +210,20 @@ Result<> create_directory(const std::string& path) {
   return sync_directory(parent.empty() ? "." : parent.string());
 }
 
+// CURRENT only names the manifest, so it can be made again if there is just one.
+void mend_current_file(const std::string& path) {
+  std::vector<std::string> names;
+  if (!rocks_env()->GetChildren(path, &names).ok()) return;
+  if (std::ranges::none_of(names, [](const std::string& name) { return name.ends_with(".sst"); })) return;
+  std::erase_if(names, [](const std::string& name) { return !name.starts_with("MANIFEST-"); });
+  const std::string current = path + "/CURRENT";
+  std::string content;
+  (void)rocksdb::ReadFileToString(rocks_env(), current, &content);
+  if (names.size() != 1 || content == names.front() + '\n') return;
+  if (rocksdb::WriteStringToFile(rocks_env(), names.front() + '\n', current, true).ok())
+    log(LogLevel::error, "{} was damaged, and is written again", current);
+}
+
 // RocksDB begins a log at every start, and removes those before when it writes a memtable of its own into a
 // file. It never has one: they would stay.
 void remove_empty_logs(rocksdb::DB& db, const std::string& path) {
@@ -337,14 +242,15 @@ void remove_empty_logs(rocksdb::DB& db, const std::string& path) {
 class RocksReader final : public Reader {
  public:
   RocksReader(std::unique_ptr<rocksdb::DB> db, const std::string& path) : db_(std::move(db)), path_(path) {}
-  Result<RowPtr> find(BytesView key) const override { return read(*db_, {}, key, path_); }
+  Result<RowPtr> find(BytesView key) const override { return read_rocks(*db_, {}, key, path_); }
   std::unique_ptr<Iterator> iterate() const override {
-    return std::make_unique<RocksIterator>(*db_, rocksdb::ReadOptions(), path_);
+    return iterate_rocks({*db_, path_, has_range_deletions_}, {});
   }
 
  private:
   std::unique_ptr<rocksdb::DB> db_;
   const std::string path_;
+  const bool has_range_deletions_ = has_range_deletions(*db_);
 };
 
 }  // namespace
@@ -371,20 +277,14 @@ Result<std::unique_ptr<Reader>> check_rocksdb(const std::string& path) {
   status = db->VerifyChecksum();
   if (!status.ok()) return fail(Code::CORRUPT, "{}: {}", path, status.ToString());
   ASPEN_TRY(const std::shared_ptr<const ValueFiles> values, ValueFiles::open(path));
-  auto rows =
-      snapshot_with_values(values, [&] { return std::make_unique<RocksReader>(std::move(db), path); });
-  if (values->ever_used()) {
-    const std::unique_ptr<Iterator> row = rows->iterate();
-    for (row->seek({}); row->valid();) row->next();
-    ASPEN_CHECK(row->status());
-  }
-  return rows;
+  return snapshot_with_values(values, [&] { return std::make_unique<RocksReader>(std::move(db), path); });
 }
 
 Result<std::unique_ptr<RocksFiles>> RocksFiles::open(const RocksOptions& options) {
   if (options.path.empty()) return fail(Code::INVALID_ARGUMENT, "a store's path is empty");
   ASPEN_CHECK(claim_rocksdb());
   ASPEN_CHECK(create_directory(options.path));
+  mend_current_file(options.path);
   auto filters = std::make_shared<ObsoleteFilters>();
   size_t layer_bytes_max = options.memtable_bytes;
   rocksdb::Options tuned = tuned_options(options);
@@ -399,6 +299,7 @@ Result<std::unique_ptr<RocksFiles>> RocksFiles::open(const RocksOptions& options
   tuned.disable_auto_compactions = true;  // DiskSpace decides
   tuned.compaction_filter_factory = filters;
   tuned.periodic_compaction_seconds = kRewriteSeconds;
+  tuned.listeners = {std::make_shared<MergeErrors>()};
   std::unique_ptr<rocksdb::DB> owned;
   ASPEN_CHECK(start_rocksdb_threads());
   rocksdb::Status status = open_db(tuned, options.path, false, owned);
@@ -415,6 +316,7 @@ Result<std::unique_ptr<RocksFiles>> RocksFiles::open(const RocksOptions& options
   if (!status.ok()) return fail(Code::CORRUPT, "{}: {}", options.path, status.ToString());
   remove_empty_logs(*owned, options.path);
   ASPEN_TRY(auto values, ValueFiles::open(options.path));
+  if (values->lacks_mark_file()) (void)values->prepare();
   return std::unique_ptr<RocksFiles>(
       new RocksFiles(std::move(owned), std::move(filters), options.path, layer_bytes_max, std::move(values)));
 }
@@ -426,7 +328,10 @@ RocksFiles::RocksFiles(std::unique_ptr<rocksdb::DB> db, std::shared_ptr<Obsolete
       path_(std::move(path)),
       layer_bytes_max_(layer_bytes_max),
       values_(std::move(values)),
-      space_(*db_, path_, layer_bytes_max_, db_->GetOptions().target_file_size_base, *values_) {
+      merge_errors_(std::static_pointer_cast<MergeErrors>(db_->GetDBOptions().listeners.front())),
+      has_range_deletions_(has_range_deletions(*db_)),
+      space_(*db_, path_, layer_bytes_max_, db_->GetOptions().target_file_size_base, *values_,
+             merge_errors_->met_damage) {
   sweeper_.added(0);
 }
 
@@ -443,9 +348,9 @@ Result<RowPtr> RocksFiles::find(BytesView key, Tier tier) const {
 Result<RowPtr> RocksFiles::find_stored(BytesView key, Tier tier) const {
   rocksdb::ReadOptions options;
   if (tier == Tier::cached) options.read_tier = rocksdb::kBlockCacheTier;
-  if (tier != Tier::resident) return read(*db_, options, key, path_);
+  if (tier != Tier::resident) return read_rocks(*db_, options, key, path_);
   const NoDiskWait scope;
-  Result<RowPtr> row = read(*db_, options, key, path_);
+  Result<RowPtr> row = read_rocks(*db_, options, key, path_);
   if (scope.refused()) return not_cached();
   return row;
 }
@@ -455,12 +360,13 @@ std::vector<RowPtr> RocksFiles::find_all(std::span<const Bytes> keys) const {
   std::vector<rocksdb::PinnableSlice> values(keys.size());
   std::vector<rocksdb::Status> statuses(keys.size());
   rocksdb::ReadOptions options;
-  options.value_size_soft_limit = kPrefetchBytesMax;
+  const size_t bytes_max = fit_memory(MemoryPart::buffer, kPrefetchBytesMax);
+  options.value_size_soft_limit = bytes_max;
   const ValueFiles::Pin pin(*values_);
   db_->MultiGet(options, db_->DefaultColumnFamily(), keys.size(), slices.data(), values.data(),
                 statuses.data(), true);
   std::vector<RowPtr> rows;
-  for (size_t i = 0, bytes = 0; i < keys.size() && bytes < kPrefetchBytesMax; ++i) {
+  for (size_t i = 0, bytes = 0; i < keys.size() && bytes < bytes_max; ++i) {
     if (statuses[i].IsNotFound()) rows.push_back(Row::make_erased(keys[i]));
     if (!statuses[i].ok()) continue;
     if (Result<RowPtr> row = with_value(*values_, true, Row::make(keys[i], view(values[i]))))
@@ -472,20 +378,22 @@ std::vector<RowPtr> RocksFiles::find_all(std::span<const Bytes> keys) const {
 std::unique_ptr<Iterator> RocksFiles::scan(const KeyRange& range, size_t marks_max, Tier tier) const {
   rocksdb::ReadOptions options;
   options.max_skippable_internal_keys = marks_max;
-  return iterate_with_values(*values_, tier == Tier::disk, [&]() -> std::unique_ptr<Iterator> {
-    if (tier != Tier::disk) return std::make_unique<CachedIterator>(*db_, options, path_, range);
-    return std::make_unique<RocksIterator>(*db_, options, path_, range);
-  });
+  return tier == Tier::disk ? iterate_rocks(rows(), options, range)
+                            : iterate_cached_rocks(rows(), options, range);
 }
 
 std::unique_ptr<Iterator> RocksFiles::iterate_stored() const {
   rocksdb::ReadOptions options;
   options.fill_cache = false;
-  return std::make_unique<RocksIterator>(*db_, options, path_);
+  return iterate_rocks(rows(), options);
+}
+
+RocksRows RocksFiles::rows() const {
+  return {*db_, path_, has_range_deletions_};
 }
 
 std::unique_ptr<Reader> RocksFiles::snapshot() const {
-  return snapshot_with_values(values_, [this] { return std::make_unique<RocksSnapshot>(*db_, path_); });
+  return std::make_unique<RocksSnapshot>(rows());
 }
 
 std::function<size_t()> RocksFiles::count_passed(std::shared_ptr<const size_t> more) {
@@ -521,6 +429,10 @@ Result<> RocksFiles::add(const Layer& layer) {
 }
 
 Result<> RocksFiles::add_file(const Layer& layer) {
+  // Resuming writes a new manifest, which ends the doubt about an ingestion that found no room.
+  if (unlisted_values_.bytes > 0 && !db_->Resume().ok())
+    return fail(Code::OVERLOADED, "{}: the disk is full; make room", path_);
+  values_->list(std::exchange(unlisted_values_, {}));
   ASPEN_TRY(const std::vector<KeyRange> erased, with_ends(layer.erased));
   if (layer.rows.empty() && erased.empty()) return {};  // RocksDB takes no empty files
   // The system keeps the file in memory: it is merged soon.
@@ -569,8 +481,12 @@ Result<> RocksFiles::add_file(const Layer& layer) {
   options.move_files = true;
   options.write_global_seqno = false;
   if (ASPEN_MUTANT("store-merges-all-at-once")) paths = {paths.back()};
+  if (!erased.empty()) has_range_deletions_ = true;
+  // A failure leaves open whether the next start has the rows. Their values stay, unknown to the sweeper.
+  unlisted_values_ = values.keep();
+  const KeptTables kept;
   ASPEN_CHECK(check(db_->IngestExternalFile(paths, options)));
-  values.keep();
+  values_->list(std::exchange(unlisted_values_, {}));
   space_.added({.bytes = written.file_size, .erased = erased_rows});
   return {};
 }
@@ -587,10 +503,10 @@ Result<> RocksFiles::begin_file(rocksdb::SstFileWriter& file, const std::string&
 Result<std::vector<KeyRange>> RocksFiles::with_ends(std::vector<KeyRange> ranges) const {
   for (KeyRange& range : ranges) {
     if (!range.end.empty()) continue;
-    std::unique_ptr<rocksdb::Iterator> last(db_->NewIterator({}));
-    last->SeekToLast();
-    ASPEN_CHECK(check(last->status()));
-    if (last->Valid()) range.end = Bytes(view(last->key())) + '\0';
+    const std::unique_ptr<Iterator> last = iterate_stored();
+    last->seek_to_last();
+    ASPEN_CHECK(last->status());
+    if (last->valid()) range.end = Bytes(last->key()) + '\0';
   }
   std::erase_if(ranges, [](const KeyRange& range) { return range.start >= range.end; });
   return ranges;
@@ -634,6 +550,9 @@ Result<uint64_t> RocksFiles::verify(uint64_t from) const {
   if (from != kInValues) {
     ASPEN_TRY(const uint64_t next, verify_table(from));
     if (next != 0) return next;
+    merge_errors_->met_damage = false;
+    const std::unique_lock idle(adding_, std::try_to_lock);
+    if (idle && has_range_deletions_) has_range_deletions_ = has_range_deletions(*db_);
   }
   ASPEN_TRY(const bool more, verify_some_values(from != kInValues));
   return more ? kInValues : 0;
@@ -646,7 +565,11 @@ Result<uint64_t> RocksFiles::verify_table(uint64_t from) const {
   std::erase_if(files, [from](const auto& file) { return from != 0 && file.file_number >= from; });
   if (files.empty()) return 0;
   const auto next = std::ranges::max(files, {}, &rocksdb::LiveFileMetaData::file_number);
-  const rocksdb::Status status = rocksdb::VerifySstFileChecksum({}, {}, next.db_path + next.name);
+  rocksdb::Options options;
+  options.env = rocks_env();
+  rocksdb::Status status = rocksdb::VerifySstFileChecksum(options, {}, next.db_path + next.name);
+  // RocksDB has several codes for a footer that it cannot decode.
+  if (!status.ok() && !status.IsIOError()) status = rocksdb::Status::Corruption(next.name, status.ToString());
   files.clear();
   db_->GetLiveFilesMetaData(&files);
   if (status.ok() || std::ranges::count(files, next.name, &rocksdb::LiveFileMetaData::name) == 0)

@@ -30,7 +30,9 @@ class Status;
 
 namespace aspen::store {
 
+class MergeErrors;
 class ObsoleteFilters;
+struct RocksRows;
 
 class RocksFiles final : private ValueSweeper::Rows {
  public:
@@ -45,10 +47,15 @@ class RocksFiles final : private ValueSweeper::Rows {
   // With `cached` and `resident`, a read that needs the disk fails with UNAVAILABLE (Store::cached).
   enum class Tier : uint8_t { disk, resident, cached };
   Result<RowPtr> find(BytesView key, Tier tier) const;
-  std::unique_ptr<Iterator> scan(const KeyRange& range, size_t marks_max, Tier tier) const;
   // In order: a row for each key that could be read, an erased one if it is absent. Requires: sorted keys.
   std::vector<RowPtr> find_all(std::span<const Bytes> keys) const;
+  // These give references in place of large values (value_reader.h). The rows of a range that add() is
+  // erasing may still show.
+  Result<RowPtr> find_stored(BytesView key, Tier tier) const;
+  std::unique_ptr<Iterator> scan(const KeyRange& range, size_t marks_max, Tier tier) const;
   std::unique_ptr<Reader> snapshot() const;
+  RocksRows rows() const;
+  const std::shared_ptr<ValueFiles>& values() const { return values_; }
   // Tells how many rows that count for nothing iterators of the calling thread have passed over so far, plus
   // `more`.
   static std::function<size_t()> count_passed(std::shared_ptr<const size_t> more);
@@ -67,7 +74,6 @@ class RocksFiles final : private ValueSweeper::Rows {
  private:
   RocksFiles(std::unique_ptr<rocksdb::DB> db, std::shared_ptr<ObsoleteFilters> filters, std::string path,
              size_t layer_bytes_max, std::shared_ptr<ValueFiles> values);
-  Result<RowPtr> find_stored(BytesView key, Tier tier) const;
   Result<uint64_t> verify_table(uint64_t from) const;
   // Requires: adding_.
   Result<> add_file(const Layer& layer);
@@ -80,6 +86,7 @@ class RocksFiles final : private ValueSweeper::Rows {
   Store::Obsolete obsolete() const override;
   uint64_t table_bytes() const override;
   bool has_little_room() const override { return space_.spare() < space_.plenty(); }
+  void merge_all() override { space_.merge_all(); }
 
   // In rocks_values.cc.
   // The reference to store in place of a large value; nothing if that is stored whole.
@@ -93,8 +100,11 @@ class RocksFiles final : private ValueSweeper::Rows {
   const std::string path_;
   const size_t layer_bytes_max_;
   const std::shared_ptr<ValueFiles> values_;
+  const std::shared_ptr<MergeErrors> merge_errors_;
+  mutable std::atomic<bool> has_range_deletions_;  // changes under adding_
   std::atomic<Store::Origin> origin_ = nullptr;
-  std::mutex adding_;
+  mutable std::mutex adding_;
+  ValueFiles::Written unlisted_values_;  // of an ingestion that has failed
   mutable std::mutex verifying_;
   mutable Bytes unverified_key_;
   DiskSpace space_;

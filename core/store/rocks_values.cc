@@ -2,6 +2,7 @@
 #include "core/base/crc32c.h"
 #include "core/base/mutant.h"
 #include "core/store/rocks_files.h"
+#include "core/store/value_reader.h"
 
 namespace aspen::store {
 
@@ -44,11 +45,15 @@ Result<bool> RocksFiles::verify_some_values(bool from_start) const {
   constexpr size_t kStepBytes = 32U << 20U;
   const std::lock_guard lock(verifying_);
   if (!values_->ever_used()) return false;
-  const std::unique_ptr<Reader> rows = snapshot();
-  const std::unique_ptr<Iterator> row = rows->iterate();
+  const Store::Obsolete is_obsolete = obsolete();
+  const std::unique_ptr<Iterator> row =
+      iterate_with_values(*values_, true, [this] { return iterate_stored(); });
+  row->skip_values();
   row->seek(from_start ? Bytes() : unverified_key_);
-  for (size_t bytes = 0; row->valid() && bytes < kStepBytes; row->next())
+  for (size_t bytes = 0; row->valid() && bytes < kStepBytes; row->next()) {
+    if (!is_obsolete || !is_obsolete(row->key(), row->value())) ASPEN_CHECK(row->load());
     bytes += row->key().size() + row->value().size();
+  }
   ASPEN_CHECK(row->status());
   if (row->valid()) unverified_key_ = row->key();
   return row->valid();

@@ -26,7 +26,10 @@
 #include "core/store/gaps.h"
 #include "core/store/layer.h"
 #include "core/store/rocks_files.h"
+#include "core/store/rocks_iterator.h"
 #include "core/store/row_cache.h"
+#include "core/store/salvage.h"
+#include "core/store/value_reader.h"
 
 namespace aspen::store {
 namespace {
@@ -104,6 +107,8 @@ class RocksStore final : public Store {
   }
 
   Result<RowPtr> find(BytesView key) const override { return direct_.find(key); }
+  Result<RowPtr> find_outline(BytesView key) const override { return direct_.find_outline(key); }
+  Result<RowPtr> fill(RowPtr row) const override { return direct_.fill(std::move(row)); }
   std::unique_ptr<Iterator> iterate() const override { return direct_.iterate(); }
   std::unique_ptr<Iterator> scan(const KeyRange& range, size_t marks_max) const override {
     return direct_.scan(range, marks_max);
@@ -130,9 +135,14 @@ class RocksStore final : public Store {
     return std::make_unique<View>(*this, Tier::disk, std::move(fetched));
   }
 
-  std::unique_ptr<Reader> snapshot() const override {
+  std::unique_ptr<Reader> snapshot() const override { return snapshot(nullptr); }
+  // With `holes`, as salvage().
+  std::unique_ptr<Reader> snapshot(Holes* holes) const {
     const auto lock = lock_first();
-    return std::make_unique<LayeredSnapshot>(layers_, files_->snapshot());
+    return snapshot_with_values(files_->values(), [&] {
+      return std::make_unique<LayeredSnapshot>(
+          layers_, holes != nullptr ? salvage(files_->rows(), *holes) : files_->snapshot());
+    });
   }
 
   Result<> write(Batch batch, Sync sync) override {
@@ -188,6 +198,7 @@ class RocksStore final : public Store {
   static constexpr size_t kFullLayersMax = 3;
 
   using Tier = RocksFiles::Tier;
+  enum class Wanted : uint8_t { value, outline };
 
   // Rows of the files, by key. Until another layer goes, each is current unless a layer has its key.
   struct Prefetched {
@@ -199,7 +210,17 @@ class RocksStore final : public Store {
    public:
     View(const RocksStore& store, Tier tier, Prefetched fetched)
         : store_(store), tier_(tier), fetched_(std::move(fetched)) {}
-    Result<RowPtr> find(BytesView key) const override { return store_.find_row(key, tier_, fetched_); }
+    // A layer's row may have been written with an outline.
+    Result<RowPtr> find(BytesView key) const override {
+      return with_value(*store_.files_->values(), tier_ == Tier::disk,
+                        store_.find_row(key, tier_, fetched_, Wanted::value));
+    }
+    Result<RowPtr> find_outline(BytesView key) const override {
+      return store_.find_row(key, tier_, fetched_, Wanted::outline);
+    }
+    Result<RowPtr> fill(RowPtr row) const override {
+      return with_value(*store_.files_->values(), tier_ == Tier::disk, std::move(row));
+    }
     std::unique_ptr<Iterator> iterate() const override { return scan({}, SIZE_MAX); }
     std::unique_ptr<Iterator> scan(const KeyRange& range, size_t marks_max) const override {
       return store_.iterate_rows(range, marks_max, tier_);
@@ -211,7 +232,7 @@ class RocksStore final : public Store {
     const Prefetched fetched_;
   };
 
-  Result<RowPtr> find_row(BytesView key, Tier tier, const Prefetched& fetched) const {
+  Result<RowPtr> find_row(BytesView key, Tier tier, const Prefetched& fetched, Wanted wanted) const {
     uint64_t written = 0;
     {
       const auto lock = lock_first();
@@ -224,9 +245,9 @@ class RocksStore final : public Store {
       if (RowPtr row = cache_->find(key)) return row;
       if (absent_.contains(key, written)) return RowPtr();
     }
-    ASPEN_TRY(RowPtr row, files_->find(key, tier));
+    ASPEN_TRY(RowPtr row, wanted == Wanted::value ? files_->find(key, tier) : files_->find_stored(key, tier));
     if (row) {
-      offer_to_cache(row, written);
+      if (wanted == Wanted::value) offer_to_cache(row, written);
     } else if (tier == Tier::disk) {
       const auto lock = lock_first();
       absent_.add(key, written);
@@ -247,12 +268,14 @@ class RocksStore final : public Store {
     if (ASPEN_MUTANT("store-scan-without-bounds")) range = {};
     const size_t stride = std::min(marks_max, GapIterator::kStride);
     const auto lock = lock_first();
-    auto passed = std::make_shared<size_t>(0);
-    auto rows = iterate_over(layers_, files_->scan(range, stride, tier), passed.get(), stride, range);
-    return std::make_unique<GapIterator>(
-        std::move(rows), RocksFiles::count_passed(passed), marks_max, gaps_,
-        [this, as_of = writes_](KeyRange gap, size_t marks) { remember(std::move(gap), marks, as_of); },
-        std::move(range));
+    return iterate_with_values(*files_->values(), tier == Tier::disk, [&] {
+      auto passed = std::make_shared<size_t>(0);
+      auto rows = iterate_over(layers_, files_->scan(range, stride, tier), passed.get(), stride, range);
+      return std::make_unique<GapIterator>(
+          std::move(rows), RocksFiles::count_passed(passed), marks_max, gaps_,
+          [this, as_of = writes_](KeyRange gap, size_t marks) { remember(std::move(gap), marks, as_of); },
+          std::move(range));
+    });
   }
 
   int64_t spare() const {
@@ -429,6 +452,11 @@ class RocksStore final : public Store {
 };
 
 }  // namespace
+
+std::unique_ptr<Reader> salvage(const Store& store, Holes& holes) {
+  const auto* on_disk = dynamic_cast<const RocksStore*>(&store);
+  return on_disk != nullptr ? on_disk->snapshot(&holes) : store.snapshot();
+}
 
 Result<std::unique_ptr<Store>> open_rocksdb(const RocksOptions& options) {
   BlockedSignals blocked;

@@ -361,9 +361,6 @@ TEST_F(Rocks, RefusesDamage) {
   const std::vector<Case> cases = {
       {"MANIFEST", flip_middle},
       {"MANIFEST", [](const fs::path& file) { fs::remove(file); }},
-      {"CURRENT", [](const fs::path& file) { std::ofstream(file) << "nonsense"; }},
-      {"CURRENT", [](const fs::path& file) { fs::resize_file(file, 0); }},
-      {"CURRENT", [](const fs::path& file) { fs::remove(file); }},
       {".sst", [](const fs::path& file) { fs::remove(file); }},
       {".sst", [](const fs::path& file) { fs::resize_file(file, fs::file_size(file) / 2); }},
   };
@@ -374,6 +371,16 @@ TEST_F(Rocks, RefusesDamage) {
     for (const fs::path& file : files(copy, cases[i].file)) cases[i].damage(file);
     EXPECT_EQ(refusal(copy), Code::CORRUPT) << cases[i].file << ", case " << i;
   }
+  EXPECT_EQ(prefix_of_writes(*open(path)), kWritten);
+}
+
+TEST_F(Rocks, WritesADamagedCurrentFileAgain) {
+  std::string path = filled();
+  for (const char* content : {"nonsense", "", "MANIFEST-000999\n"}) {
+    std::ofstream(path + "/CURRENT") << content;
+    EXPECT_EQ(prefix_of_writes(*open(path)), kWritten);
+  }
+  fs::remove(path + "/CURRENT");
   EXPECT_EQ(prefix_of_writes(*open(path)), kWritten);
 }
 
@@ -450,17 +457,16 @@ TEST_F(Rocks, FlushesWhenAllThatWasWrittenIsErased) {
 }
 
 // RocksDB then merges no files any more. Waiting for that would never end.
-TEST_F(Rocks, TakesNoMoreWritesWhenItsFilesCannotBeMerged) {
+TEST_F(Rocks, TakesWritesWhenItsFilesCannotBeMerged) {
   std::string path = filled();
   damage_rows(path);
   std::unique_ptr<Store> store = open(path);
-  Result<> written;
-  for (int i = 0; i < 100 && written; ++i) {
+  for (int i = 0; i < 60; ++i) {
     Batch batch;
     for (int key = 0; key < 20; ++key) batch.put("k" + std::to_string(key), Bytes(5000, 'w'));
-    written = store->write(std::move(batch), Sync::yes);
+    ASSERT_TRUE(store->write(std::move(batch), Sync::yes));
   }
-  EXPECT_EQ(code_of(written), Code::CORRUPT);
+  EXPECT_EQ(store->get("k7").value(), Bytes(5000, 'w'));
 }
 
 // Each file that is not merged yet is one more to look into.

@@ -39,6 +39,8 @@ class ScratchIterator final : public Iterator {
   BytesView key() const override { return key_; }
   BytesView value() const override { return row_ ? row_->value() : base_->value(); }
   Result<> status() const override { return base_->status(); }
+  void skip_values() override { base_->skip_values(); }
+  Result<BytesView> load() override { return row_ ? value() : base_->load(); }
 
  private:
   void forward(const Bytes& from, bool inclusive) {
@@ -82,6 +84,11 @@ class ScratchStore final : public Store {
     const auto own = rows_.find(key);
     return own != rows_.end() ? own->second : base_->find(key);
   }
+  Result<RowPtr> find_outline(BytesView key) const override {
+    const auto own = rows_.find(key);
+    return own != rows_.end() ? own->second : base_->find_outline(key);
+  }
+  Result<RowPtr> fill(RowPtr row) const override { return base_->fill(std::move(row)); }
   std::unique_ptr<Iterator> iterate() const override {
     return std::make_unique<ScratchIterator>(base_->iterate(), rows_);
   }
@@ -89,7 +96,8 @@ class ScratchStore final : public Store {
   Result<> write(Batch batch, Sync /*sync*/) override {
     for (const Batch::Change& change : batch.changes()) {
       if (change.kind != Batch::Change::Kind::erase_range) {
-        rows_[Bytes(change.key())] = change.kind == Batch::Change::Kind::put ? change.row : RowPtr();
+        ASPEN_TRY(rows_[Bytes(change.key())],
+                  fill(change.kind == Batch::Change::Kind::put ? change.row : RowPtr()));
         continue;
       }
       const std::unique_ptr<Iterator> rows = iterate();

@@ -14,6 +14,9 @@
 // Rows that count for nothing any more need no erasing, which costs as much as a write: whoever knows them
 // says so (drop), and the store leaves them out when it rewrites its files.
 //
+// An *outline* stands for a large value that was not read. It begins with the value's first kValueHeadBytes.
+// A row that is written as a few bytes and then the outline of a current row gets those bytes and that value.
+//
 // Thread safety: every function may be called from any thread; a Batch, an Iterator belong to one.
 #pragma once
 
@@ -89,6 +92,10 @@ class Iterator {
   // Not at an end, but tired (Reader::scan): there are no rows on the way to this key. To go on,
   // seek it.
   virtual std::optional<Bytes> stopped_at() const { return std::nullopt; }
+  // From the next move on, value() may be an outline.
+  virtual void skip_values() {}
+  // The whole value. An error concerns only this row.
+  virtual Result<BytesView> load() { return value(); }
 };
 
 // Reads of one state. Outlives later writes; holds disk space while it lives. Must not outlive its store.
@@ -97,6 +104,10 @@ class Reader {
   virtual ~Reader() = default;
   // Null when there is none; never one that says so.
   virtual Result<RowPtr> find(BytesView key) const = 0;
+  // The same, but the value may be an outline.
+  virtual Result<RowPtr> find_outline(BytesView key) const { return find(key); }
+  // The row with its whole value. Requires: an outline's row is still current.
+  virtual Result<RowPtr> fill(RowPtr row) const { return row; }
   // A copy of the row's value.
   Result<std::optional<Bytes>> get(BytesView key) const;
   virtual std::unique_ptr<Iterator> iterate() const = 0;
@@ -150,8 +161,8 @@ class Store : public Reader {
   virtual void separate_values([[maybe_unused]] Origin origin) {}
   // About how much disk space a copy needs.
   virtual uint64_t stored_bytes() const { return 0; }
-  // Compares one file with its checksums, past all caches. Start with 0, and pass each result to the next
-  // call until that is 0. Blocks on the disk. Errors: CORRUPT, IO.
+  // Compares one file with its checksums, past the store's caches. Start with 0, and pass each result to the
+  // next call until that is 0. Blocks on the disk. Errors: CORRUPT, IO.
   virtual Result<uint64_t> verify([[maybe_unused]] uint64_t from) const { return 0; }
 };
 
@@ -164,11 +175,13 @@ struct RocksOptions {
 // Errors: IN_USE when another process has it open, CORRUPT, IO (with the path in the text).
 Result<std::unique_ptr<Store>> open_rocksdb(const RocksOptions& options);
 
-// What a store that nobody has open holds, after all of it was compared with its checksums. Changes nothing.
-// Errors: NOT_FOUND when there is none, CORRUPT, IO.
+// What a store that nobody has open holds, after its tables were compared with their checksums. Changes
+// nothing. Errors: NOT_FOUND when there is none, CORRUPT, IO.
 Result<std::unique_ptr<Reader>> check_rocksdb(const std::string& path);
 
 std::unique_ptr<Store> open_memory();
+// Stands in for a store that is closed. Every read and write fails with the error.
+std::unique_ptr<Store> open_failed(Error error);
 
 // Of the file system with this directory, used or not; 0: it does not say.
 uint64_t volume_bytes(const std::string& path);

@@ -16,7 +16,9 @@
 #include <system_error>
 
 #include "core/base/crc32c.h"
+#include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/store/bad_sector.h"
 
 namespace aspen::store {
 namespace {
@@ -27,6 +29,8 @@ constexpr size_t kOpenValueFilesMax = 128;
 constexpr uint64_t kWriteBackBytes = 1U << 20U;  // spreads the sync of a file over its writing
 constexpr uint64_t kHoleBytes = 4096;
 constexpr uint64_t kDeadPartMax = 8;  // less than this part of a file is not worth making holes
+constexpr const char* kRewrittenFile = "/rewritten";
+constexpr std::array kMarkFiles{"VALUES", "VALUES.copy"};  // without the mark, every value is lost
 
 static_assert(sizeof(ValuePlace) == 24 && std::endian::native == std::endian::little);
 
@@ -70,6 +74,8 @@ class ValueFiles::Descriptor {
       if (count <= 0 && !may_wait) return fail(Code::UNAVAILABLE, "not cached");
       if (count == 0) return fail(Code::CORRUPT, "{} is cut short", path_);
       if (count < 0 && errno == EINTR) continue;
+      if (count < 0 && is_bad_sector(errno))
+        return fail(Code::CORRUPT, "cannot read {}: {}", path_, std::generic_category().message(errno));
       if (count < 0) return file_error("read", path_);
       offset += static_cast<size_t>(count);
       into = into.subspan(static_cast<size_t>(count));
@@ -84,6 +90,11 @@ class ValueFiles::Descriptor {
       if (count > 0) bytes.remove_prefix(static_cast<size_t>(count));
     }
     return {};
+  }
+
+  Result<> move_to(uint64_t offset) const {
+    return ::lseek(fd_, static_cast<off_t>(offset), SEEK_SET) >= 0 ? Result<>()
+                                                                   : file_error("seek in", path_);
   }
 
   void begin_write_back(uint64_t from, uint64_t to) const {
@@ -112,29 +123,37 @@ Result<std::unique_ptr<ValueFiles>> ValueFiles::open(const std::string& director
   for (std::filesystem::directory_iterator at(directory, error); !error && at != end(at);
        at.increment(error)) {
     const std::string name = at->path().filename();
-    if (name == "VALUES") files->has_mark_file_ = true;
+    if (std::ranges::count(kMarkFiles, name) > 0) files->has_mark_file_ = true;
     const uint64_t number = std::strtoull(name.c_str(), nullptr, 10);
     if (!files->path_of(number).ends_with("/" + name)) continue;
     struct stat facts{};
     if (::stat(at->path().c_str(), &facts) != 0) return file_error("look at", at->path());
-    files->file_bytes_[number] = static_cast<uint64_t>(facts.st_blocks) * S_BLKSIZE;
-    files->bytes_ += files->file_bytes_[number];
+    files->uses_[number] = {static_cast<uint64_t>(facts.st_blocks) * S_BLKSIZE,
+                            static_cast<uint64_t>(facts.st_size)};
+    files->bytes_ += files->uses_[number].bytes;
     files->next_file_ = std::max<uint64_t>(files->next_file_, number + 1);
   }
   if (error) return fail(Code::IO, "cannot list {}: {}", directory, error.message());
   files->mark_.resize(kMarkBytes);
   randombytes_buf(files->mark_.data(), kMarkBytes);
-  if (files->has_mark_file_ || !files->file_bytes_.empty()) ASPEN_CHECK(files->read_mark());
+  if (!files->has_mark_file_ && files->uses_.empty()) return files;
+  const Result<> first = files->read_mark(kMarkFiles[0]);
+  if (!first && first.error().code != Code::CORRUPT) return std::unexpected(first.error());
+  const Result<> second = files->read_mark(kMarkFiles[1]);
+  if (!first && !second) return std::unexpected(first.error());
+  if (!first) log(LogLevel::error, "{}; its copy is used", first.error().message);
+  files->lacks_mark_file_ = !first || !second;
   return files;
 }
 
-Result<> ValueFiles::read_mark() {
-  const std::string path = directory_ + "/VALUES";
+Result<> ValueFiles::read_mark(const char* name) {
+  const std::string path = fmt::format("{}/{}", directory_, name);
   ASPEN_TRY(const auto file, Descriptor::open(path, O_RDONLY));
   Bytes content = mark_file_content(kValuesFormat, mark_);
   ASPEN_CHECK(file->read(0, content, true));
-  mark_ = content.substr(1, kMarkBytes);
-  if (content != mark_file_content(content[0], mark_)) return fail(Code::CORRUPT, "{} is damaged", path);
+  const Bytes mark = content.substr(1, kMarkBytes);
+  if (content != mark_file_content(content[0], mark)) return fail(Code::CORRUPT, "{} is damaged", path);
+  mark_ = mark;
   if (content[0] == kValuesFormat) return {};
   return fail(Code::UNSUPPORTED, "{} has format {:d}; this build reads format {:d}", path, content[0],
               kValuesFormat);
@@ -142,13 +161,16 @@ Result<> ValueFiles::read_mark() {
 
 Result<bool> ValueFiles::prepare() {
   if (makes_holes_) return *makes_holes_;
-  const std::string path = directory_ + "/VALUES";
-  const std::string unfinished = path + ".unfinished";
-  ASPEN_TRY(const auto file, Descriptor::open(unfinished, O_WRONLY | O_CREAT | O_TRUNC));
-  const bool makes_holes = file->make_hole(0, kHoleBytes);
-  ASPEN_CHECK(file->append(mark_file_content(kValuesFormat, mark_)));
-  ASPEN_CHECK(file->sync());
-  if (::rename(unfinished.c_str(), path.c_str()) != 0) return file_error("rename", unfinished);
+  const std::string unfinished = directory_ + "/VALUES.unfinished";
+  bool makes_holes = false;
+  for (const char* name : kMarkFiles) {
+    ASPEN_TRY(const auto file, Descriptor::open(unfinished, O_WRONLY | O_CREAT | O_TRUNC));
+    makes_holes = file->make_hole(0, kHoleBytes);
+    ASPEN_CHECK(file->append(mark_file_content(kValuesFormat, mark_)));
+    ASPEN_CHECK(file->sync());
+    if (::rename(unfinished.c_str(), fmt::format("{}/{}", directory_, name).c_str()) != 0)
+      return file_error("rename", unfinished);
+  }
   ASPEN_CHECK(Descriptor::sync_directory(directory_));
   has_mark_file_ = true;
   makes_holes_ = makes_holes;
@@ -222,11 +244,16 @@ Result<> ValueFiles::Writer::sync() {
   return Descriptor::sync_directory(files_.directory_);
 }
 
-void ValueFiles::Writer::keep() {
-  if (!std::exchange(file_, nullptr)) return;
-  const std::lock_guard lock(files_.mutex_);
-  files_.file_bytes_[number_] = size_;
-  files_.bytes_ += size_;
+ValueFiles::Written ValueFiles::Writer::keep() {
+  file_ = nullptr;
+  return {number_, size_};
+}
+
+void ValueFiles::list(const Written& written) {
+  if (written.bytes == 0) return;
+  const std::lock_guard lock(mutex_);
+  uses_[written.file] = {written.bytes, written.bytes};
+  bytes_ += written.bytes;
 }
 
 // Freeing.
@@ -248,7 +275,7 @@ void ValueFiles::Pin::taken() const {
 
 std::vector<uint64_t> ValueFiles::list() const {
   const std::lock_guard lock(mutex_);
-  const auto numbers = std::views::keys(file_bytes_);
+  const auto numbers = std::views::keys(uses_);
   return {numbers.begin(), numbers.end()};
 }
 
@@ -257,36 +284,70 @@ uint64_t ValueFiles::pins_made() const {
   return pins_made_;
 }
 
+Result<> ValueFiles::make_holes(uint64_t file, const std::vector<ValuePlace>& live) const {
+  ASPEN_TRY(const auto opened, Descriptor::open(path_of(file), O_WRONLY));
+  uint64_t from = 0;
+  bool made = true;
+  for (const ValuePlace& place : live)
+    made &= opened->make_hole(std::exchange(from, place.offset + place.size), place.offset);
+  return made && opened->make_hole(from, opened->size()) ? Result<>() : file_error("shrink", path_of(file));
+}
+
+// The bytes are copied unchecked, so a damaged value stays as it is. A crash leaves either file, and both
+// have the values.
+Result<> ValueFiles::rewrite(uint64_t file, const std::vector<ValuePlace>& live) const {
+  const std::string path = directory_ + kRewrittenFile;
+  const auto copy = [&]() -> Result<> {
+    ASPEN_TRY(const auto from, Descriptor::open(path_of(file), O_RDONLY));
+    ASPEN_TRY(const auto to, Descriptor::open(path, O_WRONLY | O_CREAT | O_EXCL));
+    Bytes value;
+    for (const ValuePlace& place : live) {
+      value.resize(place.size);
+      ASPEN_CHECK(from->read(place.offset, value, true));
+      ASPEN_CHECK(to->move_to(place.offset));
+      ASPEN_CHECK(to->append(value));
+    }
+    if (!ASPEN_MUTANT("store-rewritten-values-not-synced")) ASPEN_CHECK(to->sync());
+    if (::rename(path.c_str(), path_of(file).c_str()) != 0) return file_error("rename", path);
+    return Descriptor::sync_directory(directory_);
+  };
+  (void)::unlink(path.c_str());
+  const Result<> copied = copy();
+  if (!copied) (void)::unlink(path.c_str());
+  return copied;
+}
+
 // What cannot be freed now stays listed, so the next sweep tries again.
-bool ValueFiles::free(uint64_t file, std::vector<ValuePlace> live, uint64_t pins) {
-  uint64_t live_bytes = 0;
-  for (const ValuePlace& place : live) live_bytes += place.size;
+bool ValueFiles::free(uint64_t file, std::vector<ValuePlace> live, uint64_t pins, bool urgent) {
+  std::ranges::sort(live, {}, &ValuePlace::offset);
+  live.erase(std::ranges::unique(live, {}, &ValuePlace::offset).begin(), live.end());
+  Use after;
+  for (const ValuePlace& place : live) after.bytes += place.size;
   std::unique_lock lock(mutex_);
-  const uint64_t before = file_bytes_.at(file);
-  if (live_bytes > before - (before / kDeadPartMax)) return true;
+  const Use before = uses_.at(file);
+  const bool is_mostly_dead = after.bytes < before.written / 2;
+  const bool has_shrunk = after.bytes <= before.bytes - (before.bytes / kDeadPartMax);
+  if (!has_shrunk && !(urgent && is_mostly_dead)) return true;
   const auto may_read = [&](const View& view) { return view.number < pins && file < view.files_below; };
   if (std::ranges::any_of(views_, may_read) && !ASPEN_MUTANT("store-values-freed-under-reader")) return false;
-  auto descriptor = open_.extract(file);
   lock.unlock();
-  descriptor = {};
 
   if (live.empty()) {
     if (::unlink(path_of(file).c_str()) != 0 && errno != ENOENT) return true;
+  } else if (is_mostly_dead && rewrite(file, live)) {
+    after.written = after.bytes;
+  } else if (has_shrunk && make_holes(file, live)) {
+    after.written = before.written;
   } else {
-    const auto opened = Descriptor::open(path_of(file), O_WRONLY);
-    if (!opened) return true;
-    std::ranges::sort(live, {}, &ValuePlace::offset);
-    uint64_t from = 0;
-    for (const ValuePlace& place : live) {
-      if (!(*opened)->make_hole(std::exchange(from, place.offset + place.size), place.offset)) return true;
-    }
-    if (!(*opened)->make_hole(from, (*opened)->size())) return true;
+    return true;
   }
 
-  lock.lock();
-  bytes_ -= before - live_bytes;
-  file_bytes_[file] = live_bytes;
-  if (live.empty()) file_bytes_.erase(file);
+  decltype(open_)::node_type descriptor;  // closed without the lock
+  const std::lock_guard relock(mutex_);
+  descriptor = open_.extract(file);
+  bytes_ += after.bytes - before.bytes;
+  uses_[file] = after;
+  if (live.empty()) uses_.erase(file);
   return true;
 }
 

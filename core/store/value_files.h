@@ -6,7 +6,9 @@
 //   reference = the value's first bytes | file 8 | offset 8 | size 4 | CRC-32C 4 | mark 16
 //
 // The mark is random and never leaves the store, so no other value ends with it. A file is synced before any
-// reference to it is stored. Values never move: the space of dead ones becomes holes (value_sweeper.h).
+// reference to it is stored. The space of dead values becomes holes (value_sweeper.h). Holes free nothing on
+// btrfs, so a file that is mostly dead is also rewritten. Its values keep their offsets, so no reference
+// changes.
 //
 // Invariant: the value of every reference that a reader can see is in its file.
 // Thread safety: any thread; one Writer at a time.
@@ -75,6 +77,11 @@ class ValueFiles {
   // Whether Writers may be used: the file system can make holes. Errors: IO, OVERLOADED on a full disk.
   Result<bool> prepare();
 
+  struct Written {
+    uint64_t file = 0;
+    uint64_t bytes = 0;  // 0: there is no file
+  };
+
   // Makes one file, if it gets a value. Errors: those of prepare().
   class Writer {
    public:
@@ -86,7 +93,7 @@ class ValueFiles {
 
     Result<ValuePlace> append(BytesView bytes);
     Result<> sync();
-    void keep();
+    Written keep();
 
    private:
     ValueFiles& files_;
@@ -97,28 +104,42 @@ class ValueFiles {
   };
 
   bool ever_used() const { return has_mark_file_; }
+  // One of the mark's two files was missing or damaged. prepare() writes both.
+  bool lacks_mark_file() const { return lacks_mark_file_; }
   // Of values that were not freed.
   uint64_t bytes() const { return bytes_; }
+  // From now on, the file is among those that may be freed.
+  void list(const Written& written);
   std::vector<uint64_t> list() const;
   uint64_t pins_made() const;
-  // Frees all of the file but `live`. False while one of the first `pins` may still read it.
-  bool free(uint64_t file, std::vector<ValuePlace> live, uint64_t pins);
+  // Frees all of the file but `live`. False while one of the first `pins` may still read it. Unless it is
+  // `urgent`, a file is left alone until more of it has died.
+  bool free(uint64_t file, std::vector<ValuePlace> live, uint64_t pins, bool urgent = false);
 
  private:
+  struct Use {
+    uint64_t bytes = 0;    // that were not freed
+    uint64_t written = 0;  // that a file system may hold in spite of holes
+  };
+
   explicit ValueFiles(std::string directory) : directory_(std::move(directory)) {}
-  Result<> read_mark();
+  Result<> read_mark(const char* name);
   std::string path_of(uint64_t file) const;
+  // `live` is in order.
+  Result<> make_holes(uint64_t file, const std::vector<ValuePlace>& live) const;
+  Result<> rewrite(uint64_t file, const std::vector<ValuePlace>& live) const;
   Result<std::shared_ptr<Descriptor>> open_file(uint64_t file, bool may_wait) const;
 
   const std::string directory_;
   Bytes mark_;
   std::atomic<bool> has_mark_file_ = false;
   std::optional<bool> makes_holes_;
+  bool lacks_mark_file_ = false;
   std::atomic<uint64_t> bytes_ = 0;
   std::atomic<uint64_t> next_file_ = 1;
 
-  mutable std::mutex mutex_;  // of the rest; never held during I/O
-  std::map<uint64_t, uint64_t> file_bytes_;
+  mutable std::mutex mutex_;      // of the rest; never held during I/O
+  std::map<uint64_t, Use> uses_;  // by file
   mutable std::map<uint64_t, std::shared_ptr<Descriptor>> open_;
   mutable std::list<View> views_;
   mutable uint64_t pins_made_ = 0;

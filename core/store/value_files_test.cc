@@ -145,14 +145,21 @@ TEST_F(ValueFilesTest, DamageIsReportedAndNeverReturned) {
   for (const auto& harm : harms) {
     store_.reset();
     harm();
-    EXPECT_EQ(check_rocksdb(path_).error().code, Code::CORRUPT);
+    EXPECT_EQ(check_rocksdb(path_).value()->get("r/a").error().code, Code::CORRUPT);
     reopen();
     EXPECT_EQ(store_->get("r/a").error().code, Code::CORRUPT);
+    EXPECT_TRUE(store_->find_outline("r/a").value()->value().starts_with("000001"));
     EXPECT_EQ(verify(), Code::CORRUPT);
   }
   write('z');
+  for (const char* name : {"/VALUES", "/VALUES.copy", "/VALUES"}) {
+    store_.reset();
+    std::filesystem::remove(path_ + name);
+    reopen();
+    EXPECT_TRUE(store_->get("r/z").value() == model_.at("r/z"));
+  }
   store_.reset();
-  std::filesystem::remove(path_ + "/VALUES");
+  for (const char* name : {"/VALUES", "/VALUES.copy"}) std::filesystem::remove(path_ + name);
   EXPECT_EQ(open_rocksdb({.path = path_}).error().code, Code::CORRUPT);
 }
 

@@ -7,51 +7,64 @@ using SharedPin = std::shared_ptr<const ValueFiles::Pin>;
 
 class ValueIterator final : public Iterator {
  public:
-  ValueIterator(const ValueFiles& files, bool may_wait, SharedPin pin, std::unique_ptr<Iterator> stored)
-      : files_(files), may_wait_(may_wait), pin_(std::move(pin)), stored_(std::move(stored)) {}
+  ValueIterator(const ValueFiles& files, bool may_wait, SharedPin pin, std::unique_ptr<Iterator> stored,
+                KeyRange range = {})
+      : files_(files),
+        may_wait_(may_wait),
+        pin_(std::move(pin)),
+        stored_(std::move(stored)),
+        range_(std::move(range)) {}
 
   void seek(BytesView key) override {
     stored_->seek(key);
-    load();
+    settle();
   }
   void seek_for_prev(BytesView key) override {
     stored_->seek_for_prev(key);
-    load();
+    settle();
   }
   void seek_to_last() override {
     stored_->seek_to_last();
-    load();
+    settle();
   }
   void next() override {
     stored_->next();
-    load();
+    settle();
   }
   void prev() override {
     stored_->prev();
-    load();
+    settle();
   }
   bool valid() const override { return valid_; }
   BytesView key() const override { return stored_->key(); }
   BytesView value() const override { return value_; }
   Result<> status() const override { return status_ ? stored_->status() : status_; }
   std::optional<Bytes> stopped_at() const override { return status_ ? stored_->stopped_at() : std::nullopt; }
+  void skip_values() override { skips_ = true; }
+
+  Result<BytesView> load() override {
+    const std::optional<ValueReference> reference = files_.parse(value_);
+    if (!reference) return value_;
+    ASPEN_CHECK(files_.read(*reference, may_wait_, loaded_));
+    return value_ = loaded_;
+  }
 
  private:
-  void load() {
+  void settle() {
     valid_ = status_ && stored_->valid();
     if (!valid_) return;
     value_ = stored_->value();
-    const std::optional<ValueReference> reference = files_.parse(value_);
-    if (!reference) return;
-    status_ = files_.read(*reference, may_wait_, loaded_);
+    if (skips_ || !range_.contains(key())) return;
+    if (Result<BytesView> loaded = load(); !loaded) status_ = forward_error(std::move(loaded));
     valid_ = status_.has_value();
-    value_ = loaded_;
   }
 
   const ValueFiles& files_;
   const bool may_wait_;
   const SharedPin pin_;
   const std::unique_ptr<Iterator> stored_;
+  const KeyRange range_;  // values outside it are not read, so their damage is in nobody's way
+  bool skips_ = false;
   bool valid_ = false;
   Result<> status_;
   BytesView value_;
@@ -67,8 +80,11 @@ class ValueSnapshot final : public Reader {
   }
 
   Result<RowPtr> find(BytesView key) const override { return with_value(*files_, true, stored_->find(key)); }
-  std::unique_ptr<Iterator> iterate() const override {
-    return std::make_unique<ValueIterator>(*files_, true, pin_, stored_->iterate());
+  Result<RowPtr> find_outline(BytesView key) const override { return stored_->find(key); }
+  Result<RowPtr> fill(RowPtr row) const override { return with_value(*files_, true, std::move(row)); }
+  std::unique_ptr<Iterator> iterate() const override { return scan({}, SIZE_MAX); }
+  std::unique_ptr<Iterator> scan(const KeyRange& range, size_t /*marks_max*/) const override {
+    return std::make_unique<ValueIterator>(*files_, true, pin_, stored_->iterate(), range);
   }
 
  private:

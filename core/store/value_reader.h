@@ -1,4 +1,4 @@
-// Reads of RocksDB's rows that replace references by their values (value_files.h).
+// Reads of stored rows that replace references by their values (value_files.h). A reference is an outline.
 //
 // Thread safety: as the Reader or Iterator below.
 #pragma once

@@ -7,6 +7,9 @@
 // Sweeps read at most four bytes for each one that is written, or else take a thousandth of the time. On a
 // disk with little room they take up to half of it.
 //
+// A sweep also measures how much of the tables is dead. RocksDB merges only when it gets new files, so a
+// quiet store would keep that.
+//
 // Thread safety: any thread.
 #pragma once
 
@@ -30,6 +33,7 @@ class ValueSweeper {
     virtual Result<> erase_stored(const std::vector<RowPtr>& rows) = 0;
     virtual uint64_t table_bytes() const = 0;
     virtual bool has_little_room() const = 0;
+    virtual void merge_all() = 0;
 
    protected:
     ~Rows() = default;
@@ -40,7 +44,7 @@ class ValueSweeper {
   ValueSweeper(const ValueSweeper&) = delete;
   ValueSweeper& operator=(const ValueSweeper&) = delete;
 
-  // The store's files have grown by so much. Starts the thread once there are value files.
+  // The store's files have grown by so much. Starts the thread once there is something to sweep.
   void added(uint64_t bytes);
 
  private:
@@ -52,11 +56,14 @@ class ValueSweeper {
 
   void run();
   bool is_due() const;
+  bool is_overdue() const;
+  bool has_large_tables() const;
   Result<> mark();
 
   ValueFiles& files_;
   Rows& rows_;
-  std::atomic<uint64_t> added_bytes_ = 0;  // since the last sweep began
+  std::atomic<uint64_t> added_bytes_ = 0;    // since the last sweep began
+  std::atomic<bool> tables_changed_ = true;  // since they were last found worth merging, or not
   std::atomic<bool> closing_ = false;
   std::mutex mutex_;
   std::condition_variable changed_;

@@ -131,6 +131,7 @@ VALID = [
     ("request", "index_scan", ask(8, body=index_scan_request(SCAN))),
     ("request", "indexes", ask(9)),
     ("request", "hold_history", ask(18, body=b"\0\7")),
+    ("request", "digests", ask(19, body=group_command({"group": 1, "command": b""}))),
     ("request", "join", ask(6, body=join_request(JOIN))),
     *[("request", name, ask(kind, body=b"\1\7")) for kind, name in ((10, "lease_keep_alive"), (11, "lease_info"), (12, "lease_list"))],
     ("request", "group_command", ask(13, body=group_command({"group": 7, "command": b"count"}))),

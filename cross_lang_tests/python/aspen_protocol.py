@@ -553,7 +553,7 @@ def get_reply(d: Decoder) -> Row:
 
 def request(d: Decoder) -> Row:
     form = lambda d: fields(d, id="u64", freshness={"u64": {"max": 2}}, age_max={"u64": {"max": 2**63 - 1}}, body=FRAME)
-    row = message(d, {kind: form for kind in (*range(1, 16), 18, 65, 66, 67, 74, 80)})
+    row = message(d, {kind: form for kind in (*range(1, 16), 18, 19, 65, 66, 67, 74, 80)})
     require(row["kind"] in (2, 3, 66, 67) or row["freshness"] == 0)
     require(row["freshness"] == 1 or row["age_max"] == 0)
     require(row["kind"] not in (4, 5, 9) or row["body"] == b"")

@@ -121,6 +121,7 @@ class Attempt {
                  const std::stop_token& done) {
     const Clock::time_point deadline = Clock::now() + timeout;
     const string claim = ledger_.claim(run_.run, state_.name);
+    Clock::time_point confirmed = Clock::now();
     for (int tick = 1; !aspen::Cancellable(done).wait_cancelled(100ms); ++tick) {
       log_.flush();
       free_least_ = std::min(free_least_, free_bytes(options_.directory));
@@ -128,7 +129,10 @@ class Attempt {
       bool gone = kept.done();
       if (tick % 5 == 0) {
         const auto entry = ledger_.node.kv_get(claim, {.timeout = 1s}).result();
-        gone = gone || (entry && (!*entry || (*entry)->lease != lease_));
+        if (entry) confirmed = Clock::now();
+        // While the store is out of reach, another runner may take the step.
+        gone = gone ||
+               (entry ? !*entry || (*entry)->lease != lease_ : Clock::now() - confirmed > options_.lease);
       }
       if (gone || timed_out_) stop.request_stop();
     }

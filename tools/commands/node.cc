@@ -49,6 +49,7 @@ struct NodeArguments {
   std::string dir, listen, advertise, join, ticket_file, config, metrics_listen;
   BackupSource::Arguments backup;
   std::vector<std::string> tags;
+  uint64_t memory_bytes = 0;
   bool bootstrap = false;
   bool no_print_ticket = false;
   bool check = false;
@@ -248,7 +249,22 @@ void raise_file_limit() {
   std::ignore = setrlimit(RLIMIT_NOFILE, &files);
 }
 
+// The library takes it as a limit of the process. Of two entries with one name, the later counts.
+Result<> limit_memory(uint64_t bytes) {
+  constexpr uint64_t kMibMin = 128;
+  if (bytes == 0) return {};
+  if (bytes >> 20U < kMibMin)
+    return fail(kUsage, "--memory is {} bytes; give at least {}MiB", bytes, kMibMin);
+  // NOLINTBEGIN(concurrency-mt-unsafe): no node is open
+  const char* others = std::getenv("ASPEN_LIMITS");
+  const std::string before = others != nullptr && *others != 0 ? std::string(others) + ',' : "";
+  ::setenv("ASPEN_LIMITS", fmt::format("{}memory_mib={}", before, bytes >> 20U).c_str(), 1);
+  // NOLINTEND(concurrency-mt-unsafe)
+  return {};
+}
+
 Result<int> run_node(const Common& common, NodeArguments arguments) {
+  TOOLS_CHECK(limit_memory(arguments.memory_bytes));
   raise_file_limit();
   TOOLS_TRY(NodeOptions options, node_options(common, arguments));
   BackupSource backup;
@@ -443,7 +459,14 @@ void add_node(Program& program) {
                     "heartbeat interval; the same on all members (default: 50ms)");
   Program::add_time(command, "--election", options.election_ns,
                     "election timeout; at least 4 heartbeats (default: 300ms)");
-  command->add_option("--cache-bytes", options.cache_bytes, "the store's cache size (default: 512 MiB)")
+  command
+      ->add_option("--memory", arguments->memory_bytes,
+                   "memory to plan for (default: 3/4 of the container's limit)")
+      ->option_text("SIZE")
+      ->transform(Program::byte_size());
+  command
+      ->add_option("--cache-bytes", options.cache_bytes,
+                   "the store's cache (default: 512 MiB, or a quarter of --memory)")
       ->option_text("SIZE")
       ->transform(Program::byte_size());
   command

@@ -71,7 +71,11 @@ Result<> await_clearance(const NodeOptions& member, const std::string& ticket) {
       return fail(why.code, "--repair has changed nothing: {}", why.message);
     if (monotonic_ns() < notice_at) continue;
     notice_at = monotonic_ns() + kRepairNoticeNs;
-    log_event(ASPEN_LOG_WARN, "aspen: the data is corrupt, and the repair waits: " + why.message);
+    const std::string cause =
+        why.code == ASPEN_DEADLINE_EXCEEDED
+            ? "no majority of the other members answers; start them, or restore a backup"
+            : why.message;
+    log_event(ASPEN_LOG_WARN, "aspen: the data is corrupt, and the repair waits: " + cause);
   }
 }
 

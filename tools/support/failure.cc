@@ -49,7 +49,8 @@ std::string usual_hint(const Failure& failure) {
     case ASPEN_WRONG_NODE:
       return "use this node's original --dir, or an empty one for a new node";
     case ASPEN_CORRUPT:
-      return "to start afresh, join as a new node with an empty --dir; keep the damaged one until then";
+      return "if other members have the data: to start afresh, join as a new node with an empty --dir; keep "
+             "the damaged one until then";
     case ASPEN_IO:
       return "check free space, permissions and the kernel log";
     case ASPEN_COMPACTED:

@@ -12,6 +12,7 @@ namespace {
 constexpr const char* kDir = "node";
 constexpr const char* kJournal = "/journal";
 constexpr const char* kState = "/state";
+constexpr const char* kStateCopy = "/copy-of-state";
 constexpr const char* kStores = "/stores/";
 constexpr const char* kEventLogs = "/logs";
 
@@ -45,6 +46,22 @@ class DiskHome final : public node::Home {
   Result<std::unique_ptr<store::Store>> open_state(size_t) override {
     return mount_->open_store(path_ + kState, false);
   }
+  Result<std::unique_ptr<store::Store>> open_state_copy() override {
+    ASPEN_CHECK(erase_spare_states(false));
+    return mount_->open_store(path_ + kStateCopy, false);
+  }
+  // The simulated disk cannot rename a folder.
+  Result<> replace_state() override {
+    ASPEN_TRY(const auto copy, mount_->open_store(path_ + kStateCopy, false));
+    store::Batch rows;
+    const std::unique_ptr<store::Iterator> row = copy->iterate();
+    for (row->seek({}); row->valid(); row->next()) rows.put(row->key(), row->value());
+    ASPEN_CHECK(row->status());
+    ASPEN_CHECK(mount_->remove(path_ + kState));
+    ASPEN_TRY(const auto state, open_state(0));
+    return state->write(std::move(rows), store::Sync::yes);
+  }
+  Result<> erase_spare_states(bool /*also_damaged*/) override { return mount_->remove(path_ + kStateCopy); }
   Result<std::unique_ptr<store::Store>> open_store(uint64_t id, size_t) override {
     return mount_->open_store(path_ + kStores + std::to_string(id), false);
   }
@@ -269,7 +286,7 @@ void Machine::wipe() {
   incarnation_.reset();
   if (disk_.mounted()) disk_.crash(DiskCrash::process_kill);
   std::shared_ptr<Mount> mount = disk_.mount();
-  for (const char* path : {kJournal, kState, kEventLogs}) {
+  for (const char* path : {kJournal, kState, kStateCopy, kEventLogs}) {
     ASPEN_ASSERT(mount->remove(kDir + std::string(path)));
   }
   disk_.crash(DiskCrash::process_kill);

@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "core/base/bytes.h"
+#include "core/base/memory_budget.h"
 #include "core/modules/blob/limits.h"
 
 namespace aspen::blob {
@@ -51,7 +52,7 @@ class ChunkCache {
   Order order_;
   std::map<Key, Order::iterator> places_;
   uint64_t bytes_ = 0;
-  uint64_t bytes_max_ = kCacheBytes;
+  uint64_t bytes_max_ = fit_memory(MemoryPart::buffer, kCacheBytes);
 };
 
 }  // namespace aspen::blob

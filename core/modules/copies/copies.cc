@@ -39,7 +39,7 @@ class CopiesModule final : public Copies {
 
   std::vector<net::Subprotocol> subprotocols() override {
     net::Subprotocol copies{
-        .id = module::kCopies, .version_max = kVersionWithFaults, .required_roles = crypto::kRoleClient};
+        .id = module::kCopies, .version_max = kVersionWithLostKeys, .required_roles = crypto::kRoleClient};
     if (is_member()) copies.on_stream = [this](net::Stream& stream) { responder_.accept(stream); };
     return {copies};
   }

@@ -13,6 +13,8 @@ inline constexpr codec::Bounds kSentenceBounds{.max = 4096, .count = kLossesMax,
 
 // Of the subprotocol. It added Assess, Holdings::faults and Recover::kind.
 inline constexpr uint32_t kVersionWithFaults = 2;
+// From it on, the caller knows Capture::may_lack_keys.
+inline constexpr uint32_t kVersionWithLostKeys = 3;
 
 using replicas::Part;
 

@@ -1,6 +1,7 @@
 #include "core/modules/copies/sessions.h"
 
 #include "core/base/mutant.h"
+#include "core/module/peer_table.h"
 #include "core/modules/copies/inspector.h"
 
 namespace aspen::copies {
@@ -145,6 +146,11 @@ rt::Task<Result<Reply>> Sessions::answer(rt::Cx& cx, const module::Caller& calle
   const std::shared_ptr<Held> held = found->second;
   if (held->busy) co_return fail(Code::UNAVAILABLE, "the record is being read");
   if (request.number == held->next && held->capture != nullptr) {
+    const net::Connection* link = context_.peers.find(caller.node);
+    if (held->capture->may_lack_keys() && link != nullptr &&
+        link->version(module::kCopies) < kVersionWithLostKeys)
+      co_return fail(Code::CORRUPT,
+                     "the store is damaged; a stale backup by a newer release saves its intact keys");
     held->busy = true;
     Result<Bytes> record = co_await held->capture->next(cx);
     held->busy = false;

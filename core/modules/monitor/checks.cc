@@ -137,7 +137,9 @@ std::string Checks::quorum() {
   std::string restore;
   for (const MemberView& member : survey_.members) {
     const Answer& answer = survey_.answers.at(member.node);
-    const bool trouble = answer.vitals() != nullptr && !answer.vitals()->trouble.empty();
+    // A member with a damaged state still stores its log.
+    const bool trouble = answer.vitals() != nullptr && !answer.vitals()->trouble.empty() &&
+                         !mention_of(Reason::damaged_state, answer.vitals()->trouble);
     if (trouble && mention_of(Reason::restoring, answer.vitals()->trouble))
       restore = answer.vitals()->trouble;
     if (member.voter && (trouble || (!answer.report && !member.connected))) --able;
@@ -180,6 +182,10 @@ std::string Checks::replication() {
           "run `aspen verify` on its directory, then restart or replace it");
     } else if (mention_of(Reason::second_cluster, vitals.trouble)) {
       add(Verdict::failure, &member, "reports that " + vitals.trouble, "keep the cluster that has your data");
+    } else if (mention_of(Reason::damaged_state, vitals.trouble)) {
+      add(Verdict::failure, &member, "reports that " + vitals.trouble,
+          "it mends itself if another copy is intact; otherwise overwrite or delete the keys that its log "
+          "names");
     } else if (!vitals.trouble.empty() && !mention_of(Reason::restoring, vitals.trouble)) {
       add(Verdict::failure, &member, "cannot store data: " + vitals.trouble,
           "free space on its disk, or replace the disk");

@@ -171,7 +171,9 @@ rt::Task<Result<>> MonitorDriver::ready(rt::Cx& cx) {
     co_return Result<>();
   }
   ASPEN_CO_TRY(const Vitals own, co_await reporter_.examine(cx, {Topic::quorum, round_time(cx)}));
-  if (!own.trouble.empty()) co_return fail(Code::UNAVAILABLE, "{}", own.trouble);
+  // A damaged member that still leads is the only way to the intact keys.
+  const bool is_last = own.leads && mention_of(Reason::damaged_state, own.trouble);
+  if (!own.trouble.empty() && !is_last) co_return fail(Code::UNAVAILABLE, "{}", own.trouble);
   if (!own.confirmed) {
     co_return fail(Code::UNAVAILABLE, "{}",
                    host_->lacks_leader() ? "no quorum: this member has no leader"

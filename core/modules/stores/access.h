@@ -81,7 +81,7 @@ class Access final : public module::StoreHost {
   node::WatchClient user_watches_{router_, NodeId(), kv::Keyspace::user, [this] { return may_ask(); }};
   node::WatchClient system_watches_{router_, NodeId(), kv::Keyspace::system, [this] { return may_ask(); }};
   std::optional<node::OpenWatches> open_watches_{std::in_place, user_watches_};
-  node::LeaseRenewer renewer_{ground_.context.executor, router_};
+  node::LeaseRenewer renewer_{ground_.context.executor, router_, ground_.node.options().defaults};
   const std::unique_ptr<module::SystemStore> system_store_;
   module::ModuleSet modules_{ground_.node.modules().schema(), &ground_.node.modules()};
   std::vector<net::Subprotocol> subprotocols_;

@@ -1,6 +1,7 @@
 #include "core/modules/stores/backup.h"
 
 #include "core/backup/backup_references.h"
+#include "core/backup/intact_state.h"
 #include "core/backup/new_history.h"
 #include "core/backup/replayed_state.h"
 #include "core/base/mutant.h"
@@ -23,12 +24,14 @@ class StoreCapture final : public module::Capture {
     raft::SnapshotSource* source = state_->source.get();
     if (source == nullptr) co_return fail(Code::SESSION_EXPIRED, "a store was closed during the backup");
     Result<Bytes> read = co_await lane_->run(cx, [source] { return source->next(); });
-    if (!read && read.error().code == Code::CORRUPT && state_->source != nullptr && state_->damage != nullptr)
-      *state_->damage = read.error();
+    if (!read && read.error().code == Code::CORRUPT && state_->source != nullptr &&
+        state_->scrubber != nullptr)
+      state_->scrubber->note(read.error());
     ASPEN_CO_TRY(Bytes bytes, std::move(read));
     ended_ = bytes.empty();
     co_return codec::encode(Chunk{std::move(bytes)});
   }
+  bool may_lack_keys() const override { return state_->may_lack_keys; }
 
  private:
   Bytes begin_;
@@ -85,7 +88,11 @@ class StoreReferences final : public node::StoreCounter {
     ASPEN_TRY(const BackupRecord record, codec::decode<BackupRecord>(bytes, "record of a store"));
     if (const auto* begin = std::get_if<Begin>(&record)) {
       current_ = begin->id;
-      scan_.emplace();
+      scan_.emplace().on_system_key = [this](BytesView key, BytesView value, WallNs /*time*/) -> Result<> {
+        for (module::Omission& one : node::lost_keys_in(*scan_, key, value, "a named store"))
+          lost_keys_.emplace_back(current_, std::move(one));
+        return {};
+      };
       return {};
     }
     if (!scan_) return fail(Code::CORRUPT, "a store's data has no beginning");
@@ -100,6 +107,9 @@ class StoreReferences final : public node::StoreCounter {
     std::vector<module::Omission> all;
     for (const auto& [name, id] : ids_) {
       if (!complete_.contains(id)) all.push_back({"store", name});
+      for (const auto& [store, key] : lost_keys_) {
+        if (store == id) all.push_back({key.kind, key.name, "it is damaged in " + title(name)});
+      }
     }
     return all;
   }
@@ -116,7 +126,8 @@ class StoreReferences final : public node::StoreCounter {
 
  private:
   std::map<std::string, uint64_t> ids_;
-  std::map<uint64_t, kv::SnapshotContents> complete_;  // by id
+  std::map<uint64_t, kv::SnapshotContents> complete_;             // by id
+  std::vector<std::pair<uint64_t, module::Omission>> lost_keys_;  // with the store's id
   uint64_t current_ = 0;
   std::optional<kv::SnapshotScan> scan_;  // of that store
 };
@@ -224,10 +235,15 @@ std::unique_ptr<module::Capture> Replica::capture() {
   kv::StateMachine& machine = state_->machine();
   if (machine.applied() == 0 || (!leads() && state_->group().leader() != nullptr)) return nullptr;
   const raft::Log& log = state_->driver().core().log();
-  const auto captured =
-      std::make_shared<Captured>(machine.applied() < log.last_index() ? node::replayed_state(machine, log)
-                                                                      : machine.snapshot().value_or(nullptr));
-  if (!ASPEN_MUTANT("stores-backup-hides-damage")) captured->damage = &damage_;
+  const auto captured = std::make_shared<Captured>();
+  if (machine.applied() < log.last_index()) {
+    captured->source = node::replayed_state(machine, log);
+  } else {
+    captured->may_lack_keys = state_->scrubber().damage() && leads();
+    captured->source =
+        captured->may_lack_keys ? node::intact_state(machine) : machine.snapshot().value_or(nullptr);
+  }
+  if (!ASPEN_MUTANT("stores-backup-hides-damage")) captured->scrubber = &state_->scrubber();
   std::erase_if(captures_, [](const auto& one) { return one.expired(); });
   captures_.push_back(captured);
   const WallNs time = machine.applied() < log.last_index()

@@ -1,5 +1,6 @@
 #include "core/modules/stores/host.h"
 
+#include "core/base/memory_budget.h"
 #include "core/kv_service/data_member.h"
 #include "core/module/ask.h"
 #include "core/module/steps/step.h"
@@ -38,7 +39,8 @@ std::vector<Replica*> Host::all() const {
 
 size_t Host::cache_bytes() const {
   const size_t of_node = ground.node.options().cache_bytes;
-  return of_node == 0 ? kStoreCacheBytes : std::max<size_t>(of_node / 16, 1u << 20);
+  return of_node == 0 ? fit_memory(MemoryPart::buffer, kStoreCacheBytes)
+                      : std::max<size_t>(of_node / 16, 1u << 20);
 }
 
 const node::Replica::Lanes& Host::lanes() {

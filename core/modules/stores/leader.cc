@@ -20,7 +20,7 @@ kv::RangeRequest area_range(module::Area area) {
 }  // namespace
 
 rt::Task<Result<>> Replica::keep_up(rt::Cx& cx) {
-  if (cx.now() >= scrub_after_) ASPEN_CO_CHECK(co_await scrub(cx));
+  damage_ = state_->scrubber().damage();
   if (!leads()) {
     revocations_ = 0;
     co_return Result<>();
@@ -29,14 +29,17 @@ rt::Task<Result<>> Replica::keep_up(rt::Cx& cx) {
   const Result<> revoked = watched ? co_await inherit_revocations(cx) : watched;
   const Result<> cordoned = watched ? co_await inherit_cordons(cx) : watched;
   // The next read of the damage may stop this replica, and a group of two needs its vote to replace it.
-  const auto is_corrupt = [](const Result<>& read) { return !read && read.error().code == Code::CORRUPT; };
-  if ((is_corrupt(revoked) || is_corrupt(cordoned)) && !ASPEN_MUTANT("stores-upkeep-ignores-damage"))
-    ASPEN_CO_CHECK(co_await scrub(cx));
+  const Result<>& read = revoked ? cordoned : revoked;
+  if (!read && read.error().code == Code::CORRUPT && serving_ &&
+      !ASPEN_MUTANT("stores-upkeep-ignores-damage")) {
+    state_->scrubber().note(read.error());
+    damage_ = state_->scrubber().damage();
+  }
   ASPEN_CO_CHECK(watched);
   const auto is_member = [this](const NodeId& one) { return node_.roster().find(one) != nullptr; };
   if (settled(entry(), node_.roster()) != entry() && std::ranges::all_of(entry().nodes, is_member))
     ASPEN_CO_CHECK(co_await host_.store(cx, entry_));
-  co_return revoked ? cordoned : revoked;
+  co_return read;
 }
 
 rt::Task<Result<>> Replica::propose(rt::Cx& cx, kv::Transaction transaction) {

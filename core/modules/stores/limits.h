@@ -19,10 +19,6 @@ inline constexpr uint64_t kStoreRestoreLeap = uint64_t{1} << 36;
 // From a commit's holds to the sweep that may end them, at least (pins.h). More blobs make it longer.
 inline constexpr DurationNs kHoldTime = 30 * kSecond;
 
-// The scrubber reads a member's stores for a thousandth of the time, and pauses between passes over one.
-inline constexpr int64_t kScrubShare = 1000;
-inline constexpr DurationNs kScrubPause = 10 * kSecond;
-
 // Of one replica, which shares its member with many others.
 inline constexpr size_t kStoreCacheBytes = 32u << 20;  // at the node's default; a sixteenth of its option
 inline constexpr size_t kStoreLogBytesMax = 16u << 20;

@@ -124,6 +124,10 @@ rt::Task<Result<>> Replica::serve(rt::Cx& cx, node::GroupSpec spec) {
       executor, *state_, groups, [] { return "{}"; }, access_->modules().get<module::Audit>().make_auditor());
   rt::Region& background = access_->background();
   background.spawn("store", [this](rt::Cx& task) { return state_->keep(task); });
+  background.spawn("scrubber", [this](rt::Cx& task) {
+    return state_->scrubber().run(task, node_.groups()->members(),
+                                  [this] { return host_.by_group().size(); });
+  });
   background.spawn("steps", [this](rt::Cx& task) { return service_->steps().run(task); });
   for (const kv::Keyspace keyspace : kv::kKeyspaces) {
     watches_[keyspace] = std::make_unique<node::WatchService>(executor, *state_, keyspace);
@@ -160,19 +164,12 @@ rt::Task<Result<>> Replica::release(rt::Cx& cx) {
 }
 
 rt::Task<Result<uint64_t>> Replica::verify(rt::Cx& cx, uint64_t from) {
+  if (const std::optional<Error>& damage = state_->scrubber().damage()) co_return std::unexpected(*damage);
   const store::Store& rows = state_->machine().store();
-  co_return co_await host_.lanes().background->run(cx, [&rows, from] { return rows.verify(from); });
-}
-
-rt::Task<Result<>> Replica::scrub(rt::Cx& cx) {
-  const TimeNs began = cx.now();
-  const Result<uint64_t> next = co_await verify(cx, scrubbed_to_);
-  if (!next && next.error().code == Code::CORRUPT) damage_ = next.error();
-  scrubbed_to_ = next.value_or(0);
-  const DurationNs took = std::min(cx.now() - began, kSecond);  // it may have waited for the thread
-  scrub_after_ =
-      cx.after((took * kScrubShare * std::ssize(host_.by_group())) + (scrubbed_to_ == 0 ? kScrubPause : 0));
-  co_return cx.checkpoint();
+  const Result<uint64_t> next =
+      co_await host_.lanes().background->run(cx, [&rows, from] { return rows.verify(from); });
+  if (!next && next.error().code == Code::CORRUPT && serving_) state_->scrubber().note(next.error());
+  co_return next;
 }
 
 rt::Task<Result<>> Replica::forbid_founding(rt::Cx& cx) {

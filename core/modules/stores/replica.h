@@ -37,7 +37,8 @@ class Replica final : public replicas::Replica {
   // A capture's state, which has to go before the machine.
   struct Captured {
     std::unique_ptr<raft::SnapshotSource> source;
-    std::optional<Error>* damage = nullptr;  // the replica's; valid while there is a source
+    node::Scrubber* scrubber = nullptr;  // valid while there is a source
+    bool may_lack_keys = false;
   };
 
  private:
@@ -45,7 +46,6 @@ class Replica final : public replicas::Replica {
   rt::Task<Result<>> close(rt::Cx& cx) override;
   rt::Task<Result<>> forbid_founding(rt::Cx& cx) override;
   rt::Task<Result<uint64_t>> verify(rt::Cx& cx, uint64_t from) override;
-  rt::Task<Result<>> scrub(rt::Cx& cx);
   void on_update() override;
   rt::Task<Result<>> open(rt::Cx& cx, node::GroupSpec spec);
   rt::Task<Result<>> release(rt::Cx& cx);
@@ -60,8 +60,6 @@ class Replica final : public replicas::Replica {
 
   Host& host_;
   Entry store_;
-  uint64_t scrubbed_to_ = 0;
-  TimeNs scrub_after_ = 0;
   std::optional<raft::SnapshotMeta> alone_;  // for the next opening
 
   // Of one opening.

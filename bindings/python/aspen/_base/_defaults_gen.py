@@ -35,6 +35,9 @@ class Defaults(NamedTuple):
     daemon_balance: str
     bad_requests: str
     step_timeouts: str
+    mends_state: bool
+    bounded_history: bool
+    patient_leases: bool
     container_limits: bool
     ticket_files: str
     secret_tickets: str
@@ -103,6 +106,9 @@ UNSTATED = Defaults(
     daemon_balance="manual",
     bad_requests="excuse",
     step_timeouts="apply",
+    mends_state=False,
+    bounded_history=False,
+    patient_leases=False,
     container_limits=True,
     ticket_files="follow",
     secret_tickets="root",
@@ -171,6 +177,9 @@ BY_RELEASE = {
         daemon_balance="manual",
         bad_requests="count",
         step_timeouts="ignore",
+        mends_state=False,
+        bounded_history=False,
+        patient_leases=False,
         container_limits=False,
         ticket_files="command",
         secret_tickets="own",
@@ -238,6 +247,9 @@ BY_RELEASE = {
         daemon_balance="manual",
         bad_requests="count",
         step_timeouts="ignore",
+        mends_state=False,
+        bounded_history=False,
+        patient_leases=False,
         container_limits=False,
         ticket_files="command",
         secret_tickets="own",
@@ -305,6 +317,9 @@ BY_RELEASE = {
         daemon_balance="manual",
         bad_requests="excuse",
         step_timeouts="apply",
+        mends_state=False,
+        bounded_history=False,
+        patient_leases=False,
         container_limits=True,
         ticket_files="follow",
         secret_tickets="root",
@@ -372,6 +387,9 @@ BY_RELEASE = {
         daemon_balance="automatic",
         bad_requests="excuse",
         step_timeouts="apply",
+        mends_state=True,
+        bounded_history=True,
+        patient_leases=True,
         container_limits=True,
         ticket_files="follow",
         secret_tickets="root",

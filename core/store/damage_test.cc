@@ -1,0 +1,178 @@
+// Damaged tables and failed syncs.
+#include <gtest/gtest.h>
+#include <rocksdb/sst_file_writer.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <filesystem>
+#include <fstream>
+#include <thread>
+
+#include "core/store/rocks_compat.h"
+#include "core/store/salvage.h"
+#include "core/store/store_test_dir.h"
+
+namespace aspen::store {
+namespace {
+
+std::atomic<int> syncs_until_failure = 0;  // 0: none fails
+std::atomic<bool> has_synced_a_rewrite = false;
+
+// The failing one is carried out too, as the worst disk would.
+int sync_or_fail(long call, int fd) {
+  std::error_code ignored;
+  if (std::filesystem::read_symlink(fmt::format("/proc/self/fd/{}", fd), ignored).filename() == "rewritten")
+    has_synced_a_rewrite = true;
+  const auto result = static_cast<int>(::syscall(call, fd));
+  if (syncs_until_failure <= 0 || --syncs_until_failure != 0) return result;
+  errno = EIO;
+  return -1;
+}
+
+class StoreDamage : public testing::Test {
+ protected:
+  static constexpr int kRowsOfTable = 500;
+
+  static Bytes key(int number) { return fmt::format("row/{:04}", number); }
+  static Bytes value(int number, size_t size = 200) {
+    return fmt::format("value {:04}", number) + Bytes(size, 'v');
+  }
+
+  void reopen() {
+    store_.reset();
+    auto opened = open_rocksdb({.path = path_, .cache_bytes = 1U << 20U});
+    ASSERT_TRUE(opened) << opened.error().message;
+    store_ = *std::move(opened);
+    store_->separate_values([](BytesView) { return std::optional<Bytes>(); });
+  }
+  // Three tables in one level, so that an iterator passes from one to the next.
+  void make_tables() {
+    rocksdb::Options options;
+    options.create_if_missing = true;
+    options.compression = rocksdb::kNoCompression;
+    std::unique_ptr<rocksdb::DB> db;
+    ASSERT_TRUE(open_db(options, path_, false, db).ok());
+    for (int first = 0; first < 3 * kRowsOfTable; first += kRowsOfTable) {
+      rocksdb::SstFileWriter table({}, options);
+      ASSERT_TRUE(table.Open(dir_.path("table")).ok());
+      for (int row = first; row < first + kRowsOfTable; ++row)
+        ASSERT_TRUE(table.Put(key(row), value(row)).ok());
+      ASSERT_TRUE(table.Finish().ok());
+      ASSERT_TRUE(db->IngestExternalFile({dir_.path("table")}, {}).ok());
+    }
+  }
+  void spoil(const Bytes& text) const {
+    for (const auto& entry : std::filesystem::directory_iterator(path_)) {
+      if (entry.path().extension() != ".sst") continue;
+      std::fstream file(entry.path());
+      const size_t at = Bytes(std::istreambuf_iterator<char>(file), {}).find(text);
+      if (at != Bytes::npos) file.seekp(static_cast<std::streamoff>(at)).put('?');
+    }
+  }
+  Result<> put_rows(int from, int to, int step, int version, size_t size = 200) {
+    Batch batch;
+    for (int row = from; row < to; row += step) batch.put(key(row), value(row + version, size));
+    return store_->write(std::move(batch), Sync::yes);
+  }
+  static Code end_of_scan(const Reader& rows, bool forward) {
+    const std::unique_ptr<Iterator> row = rows.iterate();
+    for (forward ? row->seek({}) : row->seek_to_last(); row->valid();) forward ? row->next() : row->prev();
+    return row->status() ? Code::OK : row->status().error().code;
+  }
+
+  TestDir dir_;
+  std::string path_ = dir_.path("s");
+  std::unique_ptr<Store> store_;
+};
+
+TEST_F(StoreDamage, AScanFailsAtEitherEndOfATable) {
+  for (const bool with_range_deletion : {false, true}) {
+    for (const int row : {kRowsOfTable, kRowsOfTable + 250, (2 * kRowsOfTable) - 1}) {
+      SCOPED_TRACE(fmt::format("row {}, range deletion {}", row, with_range_deletion));
+      store_.reset();
+      std::filesystem::remove_all(path_);
+      make_tables();
+      spoil(value(row));
+      reopen();
+      Batch batch;
+      if (with_range_deletion) batch.erase_range(key(10), key(20));
+      ASSERT_TRUE(store_->write(std::move(batch), Sync::yes));
+      for (const bool forward : {true, false}) {
+        EXPECT_EQ(end_of_scan(*store_, forward), Code::CORRUPT);
+        EXPECT_EQ(end_of_scan(*store_->snapshot(), forward), Code::CORRUPT);
+      }
+    }
+  }
+}
+
+TEST_F(StoreDamage, ASalvageHasExactlyTheRowsThatAGetFinds) {
+  constexpr int kNewer = 5000;
+  make_tables();
+  reopen();
+  ASSERT_TRUE(put_rows(0, 3 * kRowsOfTable, 30, kNewer));  // one of its blocks spans many older rows
+  store_.reset();
+  for (const int row : {0, 700, 750, 1499, 60 + kNewer}) spoil(value(row));
+  reopen();
+
+  Holes holes;
+  const std::unique_ptr<Reader> rows = salvage(*store_, holes);
+  std::map<Bytes, Bytes> found;
+  const std::unique_ptr<Iterator> at = rows->iterate();
+  for (at->seek({}); at->valid(); at->next()) found.emplace(at->key(), at->value());
+  ASSERT_TRUE(at->status());
+  for (int row = 0; row < 3 * kRowsOfTable; ++row) {
+    const Bytes name = key(row);
+    const auto is_in = [&](const auto& hole) { return hole.first <= name && name < hole.second; };
+    if (store_->get(name)) {
+      EXPECT_EQ(found[name], value(row % 30 == 0 ? row + kNewer : row)) << name;
+    } else {
+      EXPECT_FALSE(found.contains(name)) << name;
+      EXPECT_TRUE(holes.keys.contains(name) || std::ranges::any_of(holes.ranges, is_in)) << name;
+    }
+  }
+  EXPECT_TRUE(holes.keys.contains(key(60))) << "an older table names it";
+  EXPECT_EQ(holes.ranges.size(), 4U);  // two begin at the first row
+  EXPECT_GT(found.size(), 1350U);
+}
+
+TEST_F(StoreDamage, AStartAfterAFailedSyncFindsWhatWasDurable) {
+  constexpr size_t kLarge = 20'000;
+  reopen();
+  int failures = 0;
+  for (int round = 1; round == failures + 1; ++round) {
+    ASSERT_TRUE(put_rows(round, round + 1, 1, 0, kLarge));
+    syncs_until_failure = round;
+    (void)put_rows(0, 1, 1, round, kLarge);
+    failures += syncs_until_failure.exchange(0) == 0 ? 1 : 0;
+    ASSERT_NO_FATAL_FAILURE(reopen()) << "sync " << round;
+    EXPECT_EQ(end_of_scan(*store_, true), Code::OK) << "sync " << round;
+    for (int row = 1; row <= round; ++row) EXPECT_TRUE(store_->get(key(row)).value() == value(row, kLarge));
+  }
+  EXPECT_GE(failures, 4);
+}
+
+TEST_F(StoreDamage, AMostlyDeadValueFileIsRewrittenAndSynced) {
+  constexpr size_t kLarge = 40'000;
+  reopen();
+  has_synced_a_rewrite = false;
+  ASSERT_TRUE(put_rows(0, 10, 1, 0, kLarge));
+  ASSERT_TRUE(put_rows(1, 10, 1, 100, kLarge));
+  const std::string file = path_ + "/000001.values";
+  for (int tries = 0; tries < 6000 && std::filesystem::file_size(file) > 2 * kLarge; ++tries)
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  EXPECT_LT(std::filesystem::file_size(file), 2 * kLarge);
+  EXPECT_TRUE(has_synced_a_rewrite);
+  EXPECT_TRUE(store_->get(key(0)).value() == value(0, kLarge));
+}
+
+}  // namespace
+}  // namespace aspen::store
+
+extern "C" [[gnu::visibility("default")]] int fsync(int fd) {
+  return aspen::store::sync_or_fail(SYS_fsync, fd);
+}
+
+extern "C" [[gnu::visibility("default")]] int fdatasync(int fildes) {
+  return aspen::store::sync_or_fail(SYS_fdatasync, fildes);
+}

@@ -1,0 +1,163 @@
+#include "core/store/salvage.h"
+
+#include <rocksdb/sst_file_reader.h>
+
+#include <deque>
+
+#include "core/store/rocks_compat.h"
+#include "core/store/rocks_iterator.h"
+
+namespace aspen::store {
+namespace {
+
+constexpr size_t kSearchBytesMax = 8192;
+
+// The keys of one table's intact blocks.
+class TableKeys {
+ public:
+  TableKeys(const RocksRows& rows, const rocksdb::LiveFileMetaData& file, Holes& holes)
+      : table_(rows.db.GetOptions()), first_(file.smallestkey), end_(file.largestkey + '\0'), holes_(holes) {
+    status_ = table_.Open(file.db_path + file.name);
+    if (status_.ok()) renew();
+  }
+
+  void seek(BytesView key) {
+    const Bytes from(std::max<BytesView>(key, first_));
+    (void)reaches(from);
+    pass_damage(from);
+  }
+  // Requires: key().
+  void next() {
+    last_.assign(view(at_->key())).push_back('\0');
+    at_->Next();
+    pass_damage(last_);
+  }
+  std::optional<BytesView> key() const {
+    return !has_ended_ && at_->Valid() ? std::optional(view(at_->key())) : std::nullopt;
+  }
+  // A lack of descriptors, for example, says nothing about the table.
+  bool has_failed() const { return status_.IsIOError() && !status_.IsPathNotFound(); }
+  const rocksdb::Status& status() const { return status_; }
+
+ private:
+  // An iterator that has failed keeps its error.
+  void renew() {
+    rocksdb::ReadOptions options;
+    options.fill_cache = false;
+    options.ignore_range_deletions = true;
+    at_.reset(table_.NewIterator(options));
+  }
+
+  // Seeks the key. An empty one is the end.
+  bool reaches(BytesView key) {
+    has_ended_ = key.empty() || key >= end_ || has_failed();
+    if (has_ended_) return true;
+    if (at_ == nullptr) return false;
+    if (!at_->status().ok()) renew();
+    at_->Seek(slice(key));
+    status_ = at_->status();
+    return status_.ok();
+  }
+
+  // Finds the least key after `from` whose seek succeeds, a byte at a time.
+  void pass_damage(const Bytes& from) {
+    if (has_ended_ || (at_ != nullptr && at_->status().ok())) return;
+    Bytes to = from;
+    while (!reaches(prefix_end(to))) to.pop_back();
+    while ((to < from || !reaches(to)) && to.size() <= from.size() + kSearchBytesMax) {
+      to.push_back(to < from ? from[to.size()] : '\0');
+      while (to.back() != '\xff' && !reaches(prefix_end(to))) ++to.back();
+    }
+    if (!reaches(to)) (void)reaches(to = prefix_end(to));
+    if (holes_.ranges.size() < Holes::kMax) holes_.ranges[from] = std::max(holes_.ranges[from], to);
+  }
+
+  rocksdb::SstFileReader table_;
+  std::unique_ptr<rocksdb::Iterator> at_;  // null: the table does not open
+  const Bytes first_;
+  const Bytes end_;
+  Holes& holes_;
+  rocksdb::Status status_;
+  Bytes last_;
+  bool has_ended_ = true;
+};
+
+class SalvagedRows final : public Reader {
+ public:
+  SalvagedRows(const RocksRows& rows, Holes& holes) : rows_(rows), holes_(holes) {
+    (void)rows_.db.DisableFileDeletions();
+    rows_.db.GetLiveFilesMetaData(&files_);
+    options_.snapshot = rows_.db.GetSnapshot();
+  }
+  ~SalvagedRows() override {
+    rows_.db.ReleaseSnapshot(options_.snapshot);
+    enable_file_deletions(rows_.db);
+  }
+
+  Result<RowPtr> find(BytesView key) const override {
+    Result<RowPtr> row = read_rocks(rows_.db, options_, key, rows_.path);
+    return row || row.error().code != Code::CORRUPT ? row : RowPtr();
+  }
+  std::unique_ptr<Iterator> iterate() const override { return std::make_unique<Cursor>(*this); }
+
+ private:
+  class Cursor final : public Iterator {
+   public:
+    explicit Cursor(const SalvagedRows& of) : of_(of) {
+      for (const rocksdb::LiveFileMetaData& file : of.files_) tables_.emplace_back(of.rows_, file, of.holes_);
+    }
+
+    void seek(BytesView key) override {
+      for (TableKeys& table : tables_) table.seek(key);
+      next();
+    }
+    void next() override { row_ = take_row(); }
+    void seek_for_prev(BytesView /*key*/) override { prev(); }
+    void seek_to_last() override { prev(); }
+    void prev() override { row_ = fail(Code::INTERNAL, "salvaged rows cannot be read backwards"); }
+    bool valid() const override { return row_ && *row_; }
+    BytesView key() const override { return (*row_)->key(); }
+    BytesView value() const override { return (*row_)->value(); }
+    Result<> status() const override { return row_ ? Result<>() : std::unexpected(row_.error()); }
+
+   private:
+    Result<std::optional<Bytes>> take_key() {
+      std::optional<Bytes> least;
+      for (const TableKeys& table : tables_) {
+        if (table.has_failed()) return failure(table.status(), of_.rows_.path);
+        if (const auto key = table.key(); key && (!least || *key < *least)) least = *key;
+      }
+      for (TableKeys& table : tables_) {
+        if (least && table.key() == *least) table.next();
+      }
+      return least;
+    }
+
+    Result<RowPtr> take_row() {
+      for (;;) {
+        ASPEN_TRY(const std::optional<Bytes> key, take_key());
+        if (!key) return RowPtr();
+        Result<RowPtr> row = read_rocks(of_.rows_.db, of_.options_, *key, of_.rows_.path);
+        if (row ? static_cast<bool>(*row) : row.error().code != Code::CORRUPT) return row;
+        if (!row && of_.holes_.keys.size() < Holes::kMax) of_.holes_.keys.insert(*key);
+      }
+    }
+
+    const SalvagedRows& of_;
+    std::deque<TableKeys> tables_;  // past the current key
+    Result<RowPtr> row_;
+  };
+
+  const RocksRows rows_;
+  Holes& holes_;
+  std::vector<rocksdb::LiveFileMetaData> files_;
+  rocksdb::ReadOptions options_;
+};
+
+}  // namespace
+
+std::unique_ptr<Reader> salvage(const RocksRows& rows, Holes& holes) {
+  return std::make_unique<SalvagedRows>(rows, holes);
+}
+
+}  // namespace aspen::store
