@@ -38,7 +38,15 @@ class Damage:
         """Whether the member gets a whole copy again, and nothing is lost."""
         if self.file == "journal":
             return self.members == 3
+        if self.file in ("mark", "current"):
+            return True
         return self.members > 1 or (self.age == "young" and not self.store)
+
+    @property
+    def needs_recovery(self) -> bool:
+        """Whether a named store loses its quorum, because one of two replicas cannot open."""
+        cannot_open = self.file == "manifest" or (self.file == "table" and self.way in ("cut", "missing"))
+        return cannot_open and self.members == 2 and bool(self.store)
 
     @property
     def admitted_loss(self) -> str | None:
@@ -49,8 +57,8 @@ class Damage:
             return "a sole member with a damaged journal stops"
         if self.file == "table" and self.way in ("cut", "missing"):
             return "a sole member cannot open a store whose table is missing or cut short"
-        if self.file == "table":
-            return "a sole member loses all keys of a table's damaged block, and cannot list the keys"
+        if self.file == "manifest":
+            return "a sole member cannot open a store whose list of tables is damaged"
         return None
 
     def apply(self, directory: Path, value: bytes) -> Path:

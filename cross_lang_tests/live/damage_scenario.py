@@ -94,13 +94,15 @@ class Scenario:
         if self.damage.file in ("table", "values") and not self.damage.is_mended and not is_large:
             self.lost = missing_from(path.parent, values)
         self.is_harmful = bool(self.victim.problems())
-        assert self.is_harmful or self.damage.file == "manifest", f"aspen verify misses the damage to {path}"
+        assert self.is_harmful or self.damage.file in ("manifest", "mark"), f"aspen verify misses the damage to {path}"
 
     def expect_mending(self) -> None:
         repairs = self.damage.file == "journal" or (self.damage.members > 1 and not self.damage.defaults)
         if self.damage.file == "journal":
             self.expect_refusal()
         self.victim.start(*(["--repair", "--join", self.site.ticket] if repairs else []))
+        if self.damage.needs_recovery:
+            wait_for("the recovery", lambda: self.site.run("store", "recover", self.damage.store)[0] == 0)
         if self.damage.members > 1 and self.draws("lead", 2):
             self.offer_leadership()
         self.probe(SERVING_WAIT)
@@ -138,6 +140,8 @@ class Scenario:
             assert 0 < len(errors) <= KEYS_NEAR_BLOCK_MAX, summary(errors)
             assert omitted is not None, "a stale backup fails"
             assert omitted <= errors.keys(), f"the backup omits the readable keys {sorted(omitted - errors.keys())}"
+            self.expect_no_spread(newcomer)
+            return
         if errors.keys() - self.lost or not lists_keys or omitted is None:
             self.expect_no_spread(newcomer)
             facts = f"{len(self.lost)} values are lost; keys are listed: {lists_keys}; backed up: {omitted is not None}"
@@ -153,7 +157,8 @@ class Scenario:
         self.expect_whole(newcomer)
 
     def spoils_one_block(self) -> bool:
-        return self.damage.file == "table" and self.damage.way in ("bit", "block")
+        """A block has one checksum, so all its keys are lost. The way out is to restore a stale backup."""
+        return self.damage.file == "table" and self.damage.way in ("bit", "first_bit", "block")
 
     def expect_refusal(self) -> None:
         if self.victim.spawn().becomes_ready():
