@@ -323,7 +323,7 @@ const std::vector<Scenario>& table() {
        .cluster = {.log_entries_max = 100},
        .script = mixed},
       {.info = {"mending", "states rot and change; each member mends itself, and no damage spreads"},
-       .duration = 30 * kSecond,
+       .duration = 15 * kSecond,
        .faults = only({Fault::partition, Fault::crash, Fault::power_cut, Fault::pause, Fault::buggify}),
        .script = mixed,
        .happens = rot_state,

@@ -138,18 +138,20 @@ TEST_F(StoreDamage, ASalvageHasExactlyTheRowsThatAGetFinds) {
 
 TEST_F(StoreDamage, AStartAfterAFailedSyncFindsWhatWasDurable) {
   constexpr size_t kLarge = 20'000;
-  reopen();
   int failures = 0;
   for (int round = 1; round == failures + 1; ++round) {
-    ASSERT_TRUE(put_rows(round, round + 1, 1, 0, kLarge));
+    SCOPED_TRACE(fmt::format("sync {}", round));
+    path_ = dir_.path(std::to_string(round));
+    reopen();
+    ASSERT_TRUE(put_rows(0, 3, 1, 0, kLarge));
     syncs_until_failure = round;
-    (void)put_rows(0, 1, 1, round, kLarge);
+    (void)put_rows(1, 2, 1, 7, kLarge);
     failures += syncs_until_failure.exchange(0) == 0 ? 1 : 0;
-    ASSERT_NO_FATAL_FAILURE(reopen()) << "sync " << round;
-    EXPECT_EQ(end_of_scan(*store_, true), Code::OK) << "sync " << round;
-    for (int row = 1; row <= round; ++row) EXPECT_TRUE(store_->get(key(row)).value() == value(row, kLarge));
+    ASSERT_NO_FATAL_FAILURE(reopen());
+    EXPECT_EQ(end_of_scan(*store_, true), Code::OK);
+    for (const int row : {0, 2}) EXPECT_TRUE(store_->get(key(row)).value() == value(row, kLarge));
   }
-  EXPECT_GE(failures, 4);
+  EXPECT_GE(failures, 6);
 }
 
 TEST_F(StoreDamage, AMostlyDeadValueFileIsRewrittenAndSynced) {
