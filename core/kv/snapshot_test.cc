@@ -126,7 +126,7 @@ TEST(SnapshotSource, BeginsAnewForAChunkWhosePlaceItHasForgotten) {
   auto store = store::open_memory();
   store::Batch batch;
   for (int i = 0; i < 200; ++i) {
-    batch.put(layout::generation_prefix(1) + '\1' + fmt::format("{:03}", i), "v");
+    batch.put(layout::generation_prefix(1) + '\1' + fmt::format("{:03}", i), encode(Record{"v", 1, 1, 1}));
   }
   ASSERT_TRUE(store->write(std::move(batch), store::Sync::no));
   SnapshotSource source(store->snapshot(), 1, 1);

@@ -22,7 +22,7 @@ std::vector<int> allowed_kinds(const crypto::Membership& ticket, Asked asked) {
 TEST(Authorization, OnlyListedRequestsAreAllowed) {
   const Request request{.body = kv::encode(kv::GetRequest{"\1app/k"})};
   EXPECT_EQ(allowed_kinds({.roles = crypto::kRolesAll}, request),
-            (std::vector{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 18, 65, 66, 74, 80}));
+            (std::vector{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 18, 19, 65, 66, 74, 80}));
   EXPECT_EQ(allowed_kinds({.roles = crypto::kRoleClient}, request),
             (std::vector{1, 2, 4, 5, 7, 8, 9, 10, 11, 12, 13, 18, 65, 66, 74, 80}));
   EXPECT_EQ(allowed_kinds({.roles = crypto::kRolesAll, .scope = "app/"}, request),

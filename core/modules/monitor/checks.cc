@@ -132,14 +132,16 @@ class Checks {
 
 std::string Checks::quorum() {
   const auto voters = std::ranges::count(survey_.members, true, &MemberView::voter);
-  auto able = voters;
+  auto able = voters, intact = voters;
   bool troubled = false, old = false;
   std::string restore;
   for (const MemberView& member : survey_.members) {
     const Answer& answer = survey_.answers.at(member.node);
     // A member with a damaged state still stores its log.
-    const bool trouble = answer.vitals() != nullptr && !answer.vitals()->trouble.empty() &&
-                         !mention_of(Reason::damaged_state, answer.vitals()->trouble);
+    const bool damaged =
+        answer.vitals() != nullptr && mention_of(Reason::damaged_state, answer.vitals()->trouble);
+    const bool trouble = answer.vitals() != nullptr && !answer.vitals()->trouble.empty() && !damaged;
+    if (member.voter && damaged) --intact;
     if (trouble && mention_of(Reason::restoring, answer.vitals()->trouble))
       restore = answer.vitals()->trouble;
     if (member.voter && (trouble || (!answer.report && !member.connected))) --able;
@@ -158,6 +160,9 @@ std::string Checks::quorum() {
     add(Verdict::failure, nullptr,
         fmt::format("writes may fail: {} of {} voters can store data, {} needed", able, voters,
                     voters / 2 + 1),
+        "see the check `replication` for each member's cause");
+  } else if (intact == 0 && voters > 0) {
+    add(Verdict::failure, nullptr, "no voter has a copy of the default store that is known to be intact",
         "see the check `replication` for each member's cause");
   }
   return fmt::format("confirmed; it needs {} of {} voters", voters / 2 + 1, voters);
