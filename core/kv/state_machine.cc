@@ -301,9 +301,10 @@ Result<> StateMachine::erase_other_generations() {
     it->seek(start);
     if (it->valid() && (end.empty() || it->key() < end)) batch.erase_range(start, end);
   };
-  erase(1, layout::generation_prefix(generation_));
   erase(generation_ + 1, unfinished_ ? layout::generation_prefix(unfinished_->generation) : Bytes());
   ASPEN_CHECK(it->status());
+  // Older ones only take space, so damage in the first block of a table need not fail the start.
+  erase(1, layout::generation_prefix(generation_));
   return batch.empty() ? Result<>() : store_->write(std::move(batch), store::Sync::no);
 }
 

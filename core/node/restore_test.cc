@@ -281,7 +281,10 @@ TEST_F(RestoreTest, VerifyComparesQuotasAndIndexesWithTheRecords) {
     auto store = store::open_rocksdb({.path = root_.path("a/state")});
     ASSERT_TRUE(store);
     store::Batch batch;
-    batch.erase(kv::layout::record_key(1, "k"));
+    const Bytes key = kv::layout::record_key(1, "k");
+    kv::Record record = kv::layout::decode_record(**(*store)->get(key))->copy();
+    record.value = "another";
+    batch.put(key, encode(record));
     ASSERT_TRUE((*store)->write(std::move(batch), store::Sync::no));
     ASSERT_TRUE((*store)->flush());
   }
