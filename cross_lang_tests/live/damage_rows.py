@@ -43,10 +43,16 @@ class Damage:
         return self.members > 1 or (self.age == "young" and not self.store)
 
     @property
+    def prevents_opening(self) -> bool:
+        """The first block of a small store's table has the store's own records."""
+        if self.file == "table":
+            return self.way in ("cut", "missing") or (self.way == "first_bit" and self.age != "large")
+        return self.file == "manifest"
+
+    @property
     def needs_recovery(self) -> bool:
         """Whether a named store loses its quorum, because one of two replicas cannot open."""
-        cannot_open = self.file == "manifest" or (self.file == "table" and self.way in ("cut", "missing"))
-        return cannot_open and self.members == 2 and bool(self.store)
+        return self.prevents_opening and self.members == 2 and bool(self.store)
 
     @property
     def admitted_loss(self) -> str | None:
@@ -55,11 +61,7 @@ class Damage:
             return None
         if self.file == "journal":
             return "a sole member with a damaged journal stops"
-        if self.file == "table" and self.way in ("cut", "missing"):
-            return "a sole member cannot open a store whose table is missing or cut short"
-        if self.file == "manifest":
-            return "a sole member cannot open a store whose list of tables is damaged"
-        return None
+        return "a sole member cannot tell which of its keys are current" if self.prevents_opening else None
 
     def apply(self, directory: Path, value: bytes) -> Path:
         """Damages a file, and returns it. A table, value file or journal is hit in the middle of `value`."""

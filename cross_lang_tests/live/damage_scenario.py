@@ -158,7 +158,7 @@ class Scenario:
 
     def spoils_one_block(self) -> bool:
         """A block has one checksum, so all its keys are lost. The way out is to restore a stale backup."""
-        return self.damage.file == "table" and self.damage.way in ("bit", "first_bit", "block")
+        return self.damage.file == "table" and not self.damage.prevents_opening
 
     def expect_refusal(self) -> None:
         if self.victim.spawn().becomes_ready():
