@@ -4,6 +4,7 @@
 #include <ranges>
 
 #include "core/base/printable.h"
+#include "core/base/utf8.h"
 #include "core/kv/audit.h"
 
 namespace aspen::kv {

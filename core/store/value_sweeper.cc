@@ -11,6 +11,7 @@ namespace {
 
 constexpr auto kSweepCheckPeriod = std::chrono::seconds(1);
 constexpr auto kIdleSweepPause = std::chrono::seconds(10);
+constexpr auto kSweepTimePerByte = std::chrono::nanoseconds(2);  // until it has been measured
 constexpr size_t kErasedTogetherMax = 16'384;
 constexpr uint64_t kDeadTableBytesMin = 2U << 20U;  // less is not worth a merge
 constexpr uint64_t kRowOverheadBytes = 16;          // in a table
@@ -56,6 +57,11 @@ bool ValueSweeper::is_due() const {
 }
 
 void ValueSweeper::run() {
+  // Only value files can be left over from a crash. Without any, a start does not read all tables.
+  if (files_.bytes() == 0) {
+    ended_ = Clock::now();
+    took_ = kSweepTimePerByte * static_cast<int64_t>(rows_.table_bytes());
+  }
   while (!closing_) {
     if (is_due()) {
       const Clock::time_point began = Clock::now();
