@@ -176,6 +176,10 @@ void Group::remove(const NodeId& node, std::move_only_function<void(Result<Membe
                 node.to_string(), limits::kMembersMax, suggestion(config, node)));
     });
   }
+  const raft::Member* going = driver_->core().config().find(node);
+  if (check_resignation && going != nullptr && going->role == raft::MemberRole::voter) {
+    if (const Result<> may = check_resignation(); !may) return done(std::unexpected(may.error()));
+  }
   check_quorum(**members, [this, node, rest = **members, done = std::move(done)](Result<> quorum) mutable {
     if (!quorum) {
       return done(fail(quorum.error().code, "without {} {}", node.to_string(), quorum.error().message));

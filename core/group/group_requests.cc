@@ -60,16 +60,8 @@ void serve_group_request(Groups& groups, const NodeId& caller, const Request& re
   if (joins) return group->join(caller, *decode_join(request.body), std::move(done));
   if (proposes)
     return group->driver().propose(std::move(decode_group_command(request.body)->command), std::move(done));
-  if (request.kind == RequestKind::remove_member) {
-    const NodeId node = decode_member_request(request.body)->node;
-    const raft::Member* member = group->driver().core().config().find(node);
-    const bool resigns = node == caller && member != nullptr && member->role == raft::MemberRole::voter;
-    if (resigns && group->leads() && group->check_resignation) {
-      if (const Result<> may = group->check_resignation(); !may)
-        return done(Result<MemberRemoved>(std::unexpected(may.error())));
-    }
-    return group->remove(node, std::move(done));
-  }
+  if (request.kind == RequestKind::remove_member)
+    return group->remove(decode_member_request(request.body)->node, std::move(done));
   group->transfer(*decode_transfer_request(request.body), std::move(done));
 }
 

@@ -176,6 +176,16 @@ class Keeping(OffsiteCase):
         alone = self.cluster.run("verify", URL, ticket="")
         self.assertEqual((alone.returncode, b"not checked: set ASPEN_TICKET" in alone.stderr), (0, True))
 
+    def test_a_running_cluster_restores_a_store_from_its_own_history(self) -> None:
+        self.cluster.ok("store", "create", "shop", "--timeout", "1m")
+        self.cluster.ok("kv", "put", "price", "real", store="shop")
+        self.backup()
+        rehearsal = self.enterContext(Cluster(1, restore_from=URL))
+        rehearsal.ok("kv", "put", "price", "test", "--timeout", "1m", store="shop")
+        rehearsal.json("backup", URL)
+        self.cluster.ok("store", "restore", "shop", "--from", URL, "--as", "copy", "--timeout", "1m", store="")
+        self.assertEqual(self.cluster.ok("kv", "get", "price", store="copy").strip(), "real")
+
     def test_a_restore_downloads_about_what_it_needs(self) -> None:
         def put(prefix: str, store: str = STORE) -> None:
             puts = [{"put": f"{prefix}/{number}", "value": self.random.randbytes(2500).hex()} for number in range(100)]
