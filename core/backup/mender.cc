@@ -7,6 +7,7 @@
 namespace aspen::node {
 namespace {
 
+constexpr DurationNs kMendPauseMax = 30 * kSecond;
 constexpr DurationNs kMendPoll = 5 * kMillisecond;
 constexpr DurationNs kMendPatience = 5 * kSecond;  // for entries to arrive, and for readers to end
 
@@ -15,7 +16,7 @@ constexpr DurationNs kMendPatience = 5 * kSecond;  // for entries to arrive, and
 rt::Task<Result<>> Mender::run(rt::Cx& cx) {
   Scrubber& scrubber = replica_.scrubber();
   raft::Driver& driver = replica_.driver();
-  rt::Backoff pause(100 * kMillisecond, 30 * kSecond);
+  rt::Backoff pause(100 * kMillisecond, kMendPauseMax);
   for (;;) {
     const bool is_intact = !scrubber.damage();
     (void)co_await replica_.background().run(cx, [&] { return home_.erase_spare_states(is_intact); });
@@ -26,6 +27,7 @@ rt::Task<Result<>> Mender::run(rt::Cx& cx) {
                                  ((replica_.group().leads() || replica_.group().is_alone()) && !rebuilds())))
       ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kHousekeepingPeriod)));
     if (!scrubber.damage()) continue;
+    const TimeNs began = cx.now();
     driver.pause(true);
     const Result<> mended = co_await mend(cx);
     driver.pause(false);
@@ -36,7 +38,9 @@ rt::Task<Result<>> Mender::run(rt::Cx& cx) {
     }
     log(LogLevel::warn, "the damaged state is not replaced yet: {}", mended.error().message);
     (void)co_await replica_.background().run(cx, [this] { return home_.erase_spare_states(false); });
-    ASPEN_CO_CHECK(co_await cx.sleep(pause.next()));
+    // It has applied nothing meanwhile, and its watches and named stores have waited.
+    ASPEN_CO_CHECK(
+        co_await cx.sleep(std::max(pause.next(), std::min(3 * (cx.now() - began), kMendPauseMax))));
   }
 }
 

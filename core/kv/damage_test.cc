@@ -152,5 +152,18 @@ TEST_F(StateDamage, ASalvageMakesLostRowsAgainOrNamesTheirKeys) {
   EXPECT_EQ(check_salvage().keys, std::vector{key(8)});
 }
 
+TEST(Salvage, TakesASystemKeyAtTheFirstClusterVersion) {
+  const auto machine = open_machine();
+  TestLog().run(*machine, write({put("k", "v")}));
+  Salvage copy(*machine);
+  must(copy.mend());
+  ASSERT_TRUE(copy.put_system_key("note", "v"));
+  const auto source = copy.snapshot();
+  SnapshotScan scan;
+  for (Bytes chunk = must(source->next()); !chunk.empty(); chunk = must(source->next()))
+    ASSERT_TRUE(scan.add(chunk));
+  EXPECT_EQ(must(scan.finish()).system_keys, 1U);
+}
+
 }  // namespace
 }  // namespace aspen::kv

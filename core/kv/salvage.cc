@@ -47,6 +47,9 @@ Result<Salvage::Lost> Salvage::mend() {
 }
 
 Result<> Salvage::put_system_key(BytesView key, BytesView value) {
+  layout::Progress raised = progress_;  // a sole member may never have needed that keyspace
+  raised.cluster_version = std::max(raised.cluster_version, version_needed(Keyspace::system));
+  batch_.put(layout::progress_key(generation_), encode(raised));
   batch_.add(layout::record_row(layout::record_key({generation_, Keyspace::system}, key),
                                 {value, revision(), revision(), 1}));
   return rows_->write(std::exchange(batch_, {}), store::Sync::no);

@@ -400,8 +400,11 @@ bool Service::has_revision(const Request& request) const {
 }
 
 void Service::read(const Caller& caller, Request request, Respond respond, const RequestSource& source) {
-  if (leaves_reads()) return respond(elsewhere({Code::UNAVAILABLE, Applied::NO, replica_.driver().damage()}));
   bool stale = request.freshness.stale();
+  // Its own modules read their catalogs so, and ask no other member.
+  const bool stays = stale && !replica_.driver().halted() && !replica_.scrubber().may_be_wrong();
+  if (leaves_reads() && !stays)
+    return respond(elsewhere({Code::UNAVAILABLE, Applied::NO, replica_.driver().damage()}));
   if (stale && (replica_.driver().replacing() || ASPEN_BUGGIFY("node-service-replacing"))) {
     return respond(failure(Error(Code::UNAVAILABLE, "the state is being replaced by a snapshot")));
   }
