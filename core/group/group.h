@@ -104,7 +104,7 @@ class Group {
   bool leads() const { return driver_->core().role() == raft::Role::leader; }
   // This incarnation is a voter in the newest configuration it knows to be committed.
   bool is_voter() const;
-  // Asked on the leader before a member takes itself out, which then erases its copy. It may be null.
+  // Asked on the leader before remove() takes out a voter, which then erases its copy. It may be null.
   std::function<Result<>()> check_resignation;
   // No other member holds the state, or is getting it.
   bool is_alone() const;
