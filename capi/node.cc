@@ -102,7 +102,8 @@ Result<> convert_store_options(const aspen_node_options_t& in, NodeOptions& opti
       options.defaults.is_on(aspen::defaults::kBoundedHistory))
     options.history.bytes_max = aspen::limit_setting(aspen::LimitSetting::history_mib, kHistoryMib) << 20U;
   const double memory_bytes = aspen::node::read_container_limits().memory_bytes;
-  aspen::set_container_memory(memory_bytes < kCacheBytesMax ? static_cast<uint64_t>(memory_bytes) : 0);
+  if (options.defaults.is_on(aspen::defaults::kContainerMemory) && memory_bytes < kCacheBytesMax)
+    aspen::set_container_memory(static_cast<uint64_t>(memory_bytes));
   if (in.dead_voter_ns != 0 && in.dead_voter_ns / kDeadVoterElections < options.election) {
     return aspen::fail(Code::INVALID_ARGUMENT,
                        "dead_voter_ns is {}; 0 for never, or at least {} elections of {}", in.dead_voter_ns,

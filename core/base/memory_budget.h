@@ -1,7 +1,7 @@
 // One figure from which a member's caches and buffers take their sizes (docs/operating/sizing.md).
 //
-// It is `memory_mib` of $ASPEN_LIMITS, or else three quarters of the container's limit. Without either, each
-// has its usual size.
+// It is `memory_mib` of $ASPEN_LIMITS, or else three quarters of the container's limit with the defaults of
+// 0.5. Without either, each has its usual size.
 //
 // Thread safety: any thread.
 #pragma once

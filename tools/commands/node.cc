@@ -461,7 +461,7 @@ void add_node(Program& program) {
                     "election timeout; at least 4 heartbeats (default: 300ms)");
   command
       ->add_option("--memory", arguments->memory_bytes,
-                   "memory to plan for (default: 3/4 of the container's limit)")
+                   "memory to plan for (with --defaults 0.5: 3/4 of the container's limit)")
       ->option_text("SIZE")
       ->transform(Program::byte_size());
   command

@@ -37,6 +37,7 @@ class Defaults(NamedTuple):
     step_timeouts: str
     mends_state: bool
     bounded_history: bool
+    container_memory: bool
     patient_leases: bool
     container_limits: bool
     ticket_files: str
@@ -108,6 +109,7 @@ UNSTATED = Defaults(
     step_timeouts="apply",
     mends_state=False,
     bounded_history=False,
+    container_memory=False,
     patient_leases=False,
     container_limits=True,
     ticket_files="follow",
@@ -179,6 +181,7 @@ BY_RELEASE = {
         step_timeouts="ignore",
         mends_state=False,
         bounded_history=False,
+        container_memory=False,
         patient_leases=False,
         container_limits=False,
         ticket_files="command",
@@ -249,6 +252,7 @@ BY_RELEASE = {
         step_timeouts="ignore",
         mends_state=False,
         bounded_history=False,
+        container_memory=False,
         patient_leases=False,
         container_limits=False,
         ticket_files="command",
@@ -319,6 +323,7 @@ BY_RELEASE = {
         step_timeouts="apply",
         mends_state=False,
         bounded_history=False,
+        container_memory=False,
         patient_leases=False,
         container_limits=True,
         ticket_files="follow",
@@ -389,6 +394,7 @@ BY_RELEASE = {
         step_timeouts="apply",
         mends_state=True,
         bounded_history=True,
+        container_memory=True,
         patient_leases=True,
         container_limits=True,
         ticket_files="follow",
