@@ -36,11 +36,15 @@ class DebtList {
     Debt debt;
     uint64_t end = 0;
   };
+  // A backlog asks for the same one again and again.
   Entry& entry(const Receiver& to, const std::string& group) {
-    return entries_.try_emplace({to, group}, Debt{to, group}).first->second;
+    if (last_ == nullptr || last_->debt.to != to || last_->debt.group != group)
+      last_ = &entries_.try_emplace({to, group}, Debt{to, group}).first->second;
+    return *last_;
   }
 
   std::map<std::pair<Receiver, std::string>, Entry> entries_;
+  Entry* last_ = nullptr;
   size_t runs_ = 0;
 };
 
@@ -125,7 +129,7 @@ SharedPayload Ledger::claim(const SharedPayload& output, std::string_view group,
   made->group = group;
   made->kind = kind;
   claims_.push_back(*made);
-  ++counts_[made->sequence()];
+  ++counts_.try_emplace(counts_.end(), made->sequence())->second;
   return {made, &made->payload};
 }
 
@@ -160,9 +164,15 @@ bool Ledger::in_transit(TimeNs now) {
 }
 
 void Ledger::write_off_silent(TimeNs now) {
+  const Feed* awaited = nullptr;
   for (Claim* next = claims_.front(); next != nullptr;) {
     Claim& one = *std::exchange(next, claims_.next(*next));
-    if (one.feed != nullptr && !one.feed->outbox.is_awaited(*one.feed, now)) one.write_off();
+    if (one.feed == nullptr || one.feed == awaited) continue;
+    if (one.feed->outbox.is_awaited(*one.feed, now)) {
+      awaited = one.feed;
+    } else {
+      one.write_off();
+    }
   }
 }
 
