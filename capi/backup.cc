@@ -1,4 +1,4 @@
-// Backups (aspen_backup) and the check of directories (aspen_verify).
+// Backups (aspen_backup) and the check and salvage of directories (aspen_verify, aspen_salvage).
 #include <atomic>
 #include <memory>
 #include <string>
@@ -9,6 +9,7 @@
 #include "capi/process/simulated.h"
 #include "core/backup/backups.h"
 #include "core/base/blocked_signals.h"
+#include "core/node/salvage.h"
 #include "core/node/verify.h"
 
 using aspen::Code;
@@ -34,6 +35,18 @@ void complete(OpState& state, Result<aspen::node::VerifyReport> report) {
   result.text = std::move(report->json);
   result.error = std::move(report->damage);
   state.complete(std::move(result));
+}
+
+// There is no node whose thread could do the work. The operation's handle waits for this one.
+void complete_on_thread(const std::shared_ptr<OpState>& state,
+                        std::function<Result<aspen::node::VerifyReport>()> work) {
+  const aspen::BlockedSignals blocked;
+  try {
+    state->hold_thread(std::thread([state, work = std::move(work)] { complete(*state, work()); }));
+  } catch (const std::system_error& e) {
+    aspen::capi::complete_with_error(
+        *state, Error(Code::IO, fmt::format("the process is out of threads: {}", e.what())));
+  }
 }
 
 Result<> check(const aspen_backup_options_t& options, const char* dir) {
@@ -87,7 +100,6 @@ int32_t aspen_backup(aspen_node_t* node, const char* dir, const aspen_backup_opt
   return ASPEN_OK;
 }
 
-// On a thread of its own, which the operation's handle waits for: there is no node whose thread it could be.
 int32_t aspen_verify(const char* dir, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   if (op == nullptr) return ASPEN_INVALID_ARGUMENT;
   *op = nullptr;
@@ -99,14 +111,19 @@ int32_t aspen_verify(const char* dir, aspen_cq_t* queue, uint64_t tag, aspen_op_
   }
   auto stop = std::make_shared<std::atomic<bool>>(false);
   state->set_cancel([stop] { *stop = true; });
-  aspen::BlockedSignals blocked;
-  try {
-    state->hold_thread(std::thread([state, stop, path = aspen::capi::given_path(dir)] {
-      complete(*state, aspen::node::verify_directory(path, [&stop] { return stop->load(); }));
-    }));
-  } catch (const std::system_error& e) {
-    aspen::capi::complete_with_error(
-        *state, Error(Code::IO, fmt::format("the process is out of threads: {}", e.what())));
-  }
+  complete_on_thread(state, [stop, path = aspen::capi::given_path(dir)] {
+    return aspen::node::verify_directory(path, [&stop] { return stop->load(); });
+  });
+  return ASPEN_OK;
+}
+
+int32_t aspen_salvage(const char* dir, uint8_t is_sole, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  if (op == nullptr) return ASPEN_INVALID_ARGUMENT;
+  *op = nullptr;
+  if (dir == nullptr) return ASPEN_INVALID_ARGUMENT;
+  if (aspen::capi::simulated != nullptr) return ASPEN_UNSUPPORTED;
+  complete_on_thread(aspen::capi::make_op(queue, tag, op), [is_sole, path = aspen::capi::given_path(dir)] {
+    return aspen::node::salvage_directory(path, is_sole != 0);
+  });
   return ASPEN_OK;
 }

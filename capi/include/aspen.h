@@ -70,7 +70,7 @@ ASPEN_API const char* aspen_version(void);
 /* Grows when functions or trailing struct fields are added; never shrinks within a major version. */
 ASPEN_API uint32_t aspen_abi_version(void);
 /* That of this header. */
-enum { ASPEN_ABI_VERSION = 18 };
+enum { ASPEN_ABI_VERSION = 19 };
 
 /* ---- errors ----------------------------------------------------------------------------------------- */
 
@@ -1311,6 +1311,14 @@ ASPEN_API int32_t aspen_backup(aspen_node_t* node, const char* dir, const aspen_
  * status is the code of the first of them, mostly CORRUPT, and the text is there too. Errors: NOT_FOUND when
  * it is neither, IN_USE. Freeing a pending operation waits until it has ended. */
 ASPEN_API int32_t aspen_verify(const char* dir, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Makes the damaged directory of a stopped sole member usable again, with all that can be read of its stores
+ * and its journal. `is_sole` declares that it has no other voter, for a journal that no longer says so. Text:
+ * JSON {"path","set_aside","omitted":[{"kind","name","reason"}]}; `set_aside` is the folder with the damaged
+ * files, or null if nothing was damaged. Errors: NOT_FOUND, IN_USE, IO; INVALID_ARGUMENT unless it is a sole
+ * member; CORRUPT if the default store cannot be read at all. It cannot be cancelled. */
+ASPEN_API int32_t aspen_salvage(const char* dir, uint8_t is_sole, aspen_cq_t* queue, uint64_t tag,
+                                aspen_op_t** op);
 
 /* ---- tuples ----------------------------------------------------------------------------------------- */
 

@@ -4,7 +4,6 @@
 
 #include "core/backup/backup_manifest.h"
 #include "core/base/printable.h"
-#include "core/kv/salvage.h"
 #include "core/module/area.h"
 
 namespace aspen::node {
@@ -19,20 +18,6 @@ Bytes lost_keys_key() {
 
 std::string shortened(BytesView key) {
   return printable_message(key.substr(0, kLostNameBytesMax));
-}
-
-// What cannot be named comes first, because the list may be cut.
-std::vector<std::string> names_of(const kv::Salvage::Lost& lost) {
-  std::vector<std::string> names;
-  if (lost.has_others || lost.ranges.size() + lost.keys.size() + 1 > kOmissionsListedMax)
-    names.emplace_back("(keys that cannot be named)");
-  if (lost.has_system_keys) names.emplace_back("(keys of the engine's own)");
-  for (const store::KeyRange& range : lost.ranges) {
-    names.push_back(fmt::format("(keys from '{}' to {})", shortened(range.start),
-                                range.end.empty() ? "the end" : "'" + shortened(range.end) + "'"));
-  }
-  std::ranges::transform(lost.keys, std::back_inserter(names), shortened);
-  return names;
 }
 
 class IntactState final : public raft::SnapshotSource {
@@ -64,6 +49,21 @@ class IntactState final : public raft::SnapshotSource {
 };
 
 }  // namespace
+
+// What cannot be named comes first, because the list may be cut.
+std::vector<std::string> names_of(const kv::Salvage::Lost& lost) {
+  std::vector<std::string> names;
+  if (lost.has_others || lost.ranges.size() + lost.keys.size() + 1 > kOmissionsListedMax)
+    names.emplace_back("(keys that cannot be named)");
+  if (lost.has_system_keys) names.emplace_back("(keys of the engine's own)");
+  if (lost.has_definitions) names.emplace_back("(quotas and indexes)");
+  for (const store::KeyRange& range : lost.ranges) {
+    names.push_back(fmt::format("(keys from '{}' to {})", shortened(range.start),
+                                range.end.empty() ? "the end" : "'" + shortened(range.end) + "'"));
+  }
+  std::ranges::transform(lost.keys, std::back_inserter(names), shortened);
+  return names;
+}
 
 std::unique_ptr<raft::SnapshotSource> intact_state(const kv::StateMachine& machine) {
   return std::make_unique<IntactState>(machine);

@@ -7,14 +7,17 @@
 // Thread safety: none. The source blocks on the disk.
 #pragma once
 
+#include "core/kv/salvage.h"
 #include "core/kv/snapshot_scan.h"
-#include "core/kv/state_machine.h"
 #include "core/module/backup.h"
 
 namespace aspen::node {
 
 // It fails with CORRUPT if keys, or values of the system keyspace, cannot be read.
 std::unique_ptr<raft::SnapshotSource> intact_state(const kv::StateMachine& machine);
+
+// For users. A name in brackets is not a key.
+std::vector<std::string> names_of(const kv::Salvage::Lost& lost);
 
 // For each system key of a scanned state: what it says is left out. `store` is a title, for the reasons.
 std::vector<module::Omission> lost_keys_in(const kv::SnapshotScan& scan, BytesView key, BytesView value,

@@ -3,6 +3,7 @@
 #include "core/base/defaults_gen.h"
 #include "core/base/mutant.h"
 #include "core/kv/state_machine.h"
+#include "core/kv_service/cluster_version.h"
 
 namespace aspen::node {
 namespace {
@@ -41,6 +42,13 @@ bool numbers_leap(Defaults defaults) {
 module::History founded_history(const NodeId& network, const NodeId& first_member, uint64_t revision) {
   const Hash id = hash("aspen/history/1", {network.view(), first_member.view()});
   return {.id = to_hex(id).substr(0, 32), .since = revision};
+}
+
+Result<> raise_restored(kv::StateMachine& machine, bool is_held) {
+  ASPEN_TRY(const kv::GetReply hold, machine.get({upgrade_hold_key()}, kv::Keyspace::system));
+  const uint32_t version =
+      is_held || hold.record ? kv::kClusterVersionSystemKeyspace : kv::kClusterVersionHistories;
+  return machine.amend({{.kind = kv::Command::Kind::raise_version, .cluster_version = version}});
 }
 
 Result<> begin_history(kv::StateMachine& machine, std::string id, uint64_t saved, const module::Gap& gap,

@@ -23,6 +23,12 @@ struct RevisionRange {
 };
 inline constexpr RevisionRange kDefaultStoreRange{0, kNamedRevisionsBegin, kRestoreLeap};
 
+// A restore raises a named store's revision by this much, so 64 of them stay within its range.
+inline constexpr uint64_t kStoreRestoreLeap = uint64_t{1} << 36;
+inline RevisionRange range_of_store(uint64_t id) {
+  return {first_revision_of_store(id), kNamedRevisionsApart, kStoreRestoreLeap};
+}
+
 // A restored cluster numbers its new stores from here. A lost one may have had stores of their names, so they
 // begin as if they were restored.
 inline constexpr uint64_t kStoreIdsAfterRestore = uint64_t{1} << 19;
@@ -34,6 +40,9 @@ bool numbers_leap(Defaults defaults);
 
 // A sole member at cluster version 1 cannot store a row, so a founding's id follows from its first member.
 module::History founded_history(const NodeId& network, const NodeId& first_member, uint64_t revision);
+
+// Retention must not run before the version that makes it wait. Requires: as StateMachine::amend. Blocks.
+Result<> raise_restored(kv::StateMachine& machine, bool is_held);
 
 // `saved` is the backup's revision. Without `leaps`, ids and sequences go on from their values in the backup.
 // Requires: as StateMachine::amend, and the system keyspace. Blocks.

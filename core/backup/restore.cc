@@ -5,20 +5,8 @@
 #include "core/group/group.h"
 #include "core/group/protocol.h"
 #include "core/kv/state_machine.h"
-#include "core/kv_service/cluster_version.h"
 
 namespace aspen::node {
-namespace {
-
-// Retention must not run before the version that makes it wait.
-Result<> raise_restored(kv::StateMachine& machine, bool is_held) {
-  ASPEN_TRY(const kv::GetReply hold, machine.get({upgrade_hold_key()}, kv::Keyspace::system));
-  const uint32_t version =
-      is_held || hold.record ? kv::kClusterVersionSystemKeyspace : kv::kClusterVersionHistories;
-  return machine.amend({{.kind = kv::Command::Kind::raise_version, .cluster_version = version}});
-}
-
-}  // namespace
 
 rt::Task<Result<>> restore_replica(rt::Cx& cx, rt::Lane& lane, Home& home, LogHost& logs,
                                    BackupReader& backup, NodeId node, std::string address,

@@ -35,7 +35,8 @@ uint32_t header_crc(BytesView header, FramePlace place) {
     salted[i] = static_cast<char>(place.salt >> (8 * i));
     salted[8 + i] = static_cast<char>(place.offset >> (8 * i));
   }
-  return crc32c(header.substr(4, kFrameHeaderBytes - 4), crc32c(BytesView(salted, sizeof salted)));
+  return crc32c(header.substr(4, kFrameHeaderBytes - 4), crc32c(BytesView(salted, sizeof salted))) ^
+         place.salt_effect;
 }
 
 size_t padded(size_t bytes) {
@@ -104,6 +105,10 @@ void append_frame(Bytes& out, FramePlace place, FrameHeader header, std::span<co
   out.resize(start + bytes);
   put_at(out, start + 4, crc32c(BytesView(out).substr(start + kFrameHeaderBytes)));
   put_at(out, start, header_crc(BytesView(out).substr(start), place));
+}
+
+uint32_t salt_effect(BytesView header, uint64_t offset) {
+  return get<uint32_t>(header, 0) ^ header_crc(header, {.offset = offset});
 }
 
 std::optional<FrameHeader> decode_frame_header(BytesView bytes, FramePlace place) {

@@ -84,6 +84,7 @@ inline bool is_seal(const FrameHeader& frame) {
 struct FramePlace {
   uint64_t salt = 0;
   uint64_t offset = 0;
+  uint32_t salt_effect = 0;  // in place of a salt that is lost
 };
 
 // What the frame of `records` takes, its header included.
@@ -91,6 +92,9 @@ size_t frame_bytes(std::span<const Record> records);
 // Appends the frame to `out`. `header` says first_sequence, synced and epoch; the rest is filled in.
 void append_frame(Bytes& out, FramePlace place, FrameHeader header, std::span<const Record> records);
 
+// How the checksum in a frame's header differs from the one for a salt of 0. A CRC is linear, so that is the
+// same for all frames of a segment. Requires: kFrameHeaderBytes.
+uint32_t salt_effect(BytesView header, uint64_t offset);
 // Nothing when `bytes` do not start with the header of a frame of this place. The body is not looked at.
 std::optional<FrameHeader> decode_frame_header(BytesView bytes, FramePlace place);
 // Whether `body` is the one of `header`, and in it are as many records as it says.

@@ -5,6 +5,7 @@
 #include "core/kv/lost_keys.h"
 #include "core/kv/salvage.h"
 #include "core/kv/snapshot_scan.h"
+#include "core/kv/stopped_state.h"
 #include "core/kv/test_log.h"
 #include "core/store/store_test_dir.h"
 
@@ -89,6 +90,25 @@ class StateDamage : public testing::Test {
     return lost;
   }
 
+  // Salvages the state as it is, and the log without the entries that are `lost`.
+  StoppedState salvage_stopped(const std::set<raft::Index>& lost = {}) {
+    machine_.reset();
+    const std::string path = dir_.path("new");
+    StoppedState state([path] { return store::open_rocksdb({.path = path}); }, nullptr);
+    store::Holes holes;
+    lost_ = must(state.copy(must(store::salvage_rocksdb(dir_.path("s"), holes)), holes));
+    std::map<raft::Index, raft::EntryPtr> entries;
+    for (const raft::EntryPtr& entry : log_.entries()) {
+      if (!lost.contains(entry->index)) entries[entry->index] = entry;
+    }
+    EXPECT_TRUE(state.replay(entries));
+    EXPECT_TRUE(state.begin_with({.index = 1'000'000, .term = 1}));
+    const auto never = [] { return false; };
+    EXPECT_EQ(must(scan_store(state.machine().store().snapshot(), never)).problems.size(), 0U);
+    return state;
+  }
+
+  Salvage::Lost lost_;
   store::TestDir dir_;
   TestLog log_;
   store::Store* rows_ = nullptr;
@@ -150,6 +170,38 @@ TEST_F(StateDamage, ASalvageMakesLostRowsAgainOrNamesTheirKeys) {
     drop_row(Bytes(row->key()));
   }
   EXPECT_EQ(check_salvage().keys, std::vector{key(8)});
+}
+
+TEST_F(StateDamage, AStoppedStateWithoutItsFirstBlockKeepsTheOtherKeys) {
+  spoil(kLargeKeys - 1);  // a value file
+  machine_.reset();
+  for (const auto& entry : std::filesystem::directory_iterator(dir_.path("s"))) {
+    if (entry.path().extension() == ".sst" && entry.file_size() > 50'000)
+      std::fstream(entry.path()).seekp(20).put('?');
+  }
+  StoppedState state = salvage_stopped();
+  ASSERT_EQ(lost_.ranges.size(), 1U);
+  EXPECT_LT(lost_.ranges[0].end, key(40));
+  for (int number = 40; number < kKeys; ++number)
+    EXPECT_EQ(must(state.machine().get({key(number)})).record.value().value, value(number));
+}
+
+TEST_F(StateDamage, AStoppedStateDoesNotRepeatWhatItHasApplied) {
+  const std::optional<Bytes> old = must(rows_->get(layout::progress_key(1)));
+  log_.run(*machine_, write({put("counted", "once")}));
+  store::Batch batch;
+  batch.put(layout::progress_key(1), old.value());
+  ASSERT_TRUE(rows_->write(std::move(batch), store::Sync::yes));
+  EXPECT_EQ(must(salvage_stopped().machine().get({"counted"})).record.value().version, 1U);
+}
+
+TEST_F(StateDamage, AStoppedStateGoesOnAfterALostEntry) {
+  log_.append(open_session());
+  const SessionId session = log_.last_index();
+  for (int sent = 0; sent < 2; ++sent) log_.append(in_session(session, 1, 1, write({put("after", "v")})));
+  StoppedState state = salvage_stopped({session});
+  EXPECT_EQ(must(state.machine().get({"after"})).record.value_or(Record()).version, 1U);
+  EXPECT_TRUE(lost_.keys.empty() && lost_.ranges.empty());
 }
 
 TEST(Salvage, TakesASystemKeyAtTheFirstClusterVersion) {

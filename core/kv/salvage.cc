@@ -11,11 +11,13 @@ namespace aspen::kv {
 using layout::RowKind;
 using layout::RowName;
 
-Salvage::Salvage(const StateMachine& machine)
+Salvage::Salvage(const StateMachine& machine, store::Holes holes, uint64_t revision)
     : damaged_(machine.shared_store()),
+      holes_(std::move(holes)),
       rows_(store::open_scratch(store::salvage(*damaged_, holes_))),
       generation_(machine.generation(Keyspace::user).number),
-      progress_{machine.applied() + 1, machine.last_time(), machine.applied() + 1, machine.cluster_version()},
+      progress_{revision, machine.last_time(), revision, machine.cluster_version()},
+      keeps_sessions_(revision == machine.applied()),
       expected_digest_(machine.audit().digest()),
       indexes_(machine.indexes()) {
   for (Quota quota : machine.quotas()) {
@@ -39,7 +41,7 @@ Result<Salvage::Lost> Salvage::mend() {
   quotas_.write_changed(generation_, batch_);
   for (const Index& index : all_indexes_) batch_.put(layout::index_key(generation_, index.id), encode(index));
   const Bytes sessions = layout::sessions_prefix(generation_);
-  batch_.erase_range(sessions, prefix_end(sessions));
+  if (!keeps_sessions_) batch_.erase_range(sessions, prefix_end(sessions));
   batch_.put(layout::progress_key(generation_), encode(progress_));
   batch_.erase(Audit::row_key());
   ASPEN_CHECK(rows_->write(std::exchange(batch_, {}), store::Sync::no));
@@ -124,7 +126,7 @@ Result<> Salvage::mend_leases(Keyspace keyspace) {
     ASPEN_TRY(layout::LeaseRow lease, layout::decode_lease(stored, name.kind));
     if (lease.own_key) ASPEN_CHECK(ensure(layout::lease_end_key(generation, {name.number, lease.ends})));
     const Attached& attached = attached_[name.number];
-    if (lease.keys == attached.keys) return {};
+    if (lease.keys == attached.keys && lease.key_bytes == attached.key_bytes) return {};
     lease.keys = attached.keys;
     lease.key_bytes = attached.key_bytes;
     if (lease.own_key && !attached.has_own_key) lease.own_key->clear();

@@ -17,10 +17,13 @@ class Salvage {
     std::vector<Bytes> keys = {};              // of users
     std::vector<store::KeyRange> ranges = {};  // in which further keys of users may be lost
     bool has_system_keys = false;
-    bool has_others = false;  // of which nothing is known
+    bool has_others = false;       // of which nothing is known
+    bool has_definitions = false;  // of quotas or indexes
   };
 
-  explicit Salvage(const StateMachine& machine);
+  explicit Salvage(const StateMachine& machine) : Salvage(machine, {}, machine.applied() + 1) {}
+  // For a state that already lacks `holes`. At the machine's own revision, the copy keeps the sessions.
+  Salvage(const StateMachine& machine, store::Holes holes, uint64_t revision);
 
   // Call it first, and once. Errors: IO; CORRUPT if the time of the leases is lost.
   Result<Lost> mend();
@@ -52,6 +55,7 @@ class Salvage {
   const std::unique_ptr<store::Store> rows_;
   const uint32_t generation_;
   const layout::Progress progress_;
+  const bool keeps_sessions_;
   const std::optional<uint64_t> expected_digest_;
   const Indexes indexes_;
   const std::vector<Index> all_indexes_ = indexes_.all();

@@ -55,11 +55,20 @@ class StoppedMember {
   std::function<bool()> stop;                                       // whether the check is cancelled
 };
 
+// A replica of which the member has files.
+struct SavedReplica {
+  std::string title;
+  raft::Index applied = 0;  // a named store leaves it out
+};
+using SavedReplicas = std::map<raft::GroupId, SavedReplica>;
+
 class Verifier {
  public:
   virtual ~Verifier() = default;
   // Changes nothing. An error is one more problem, and the other modules are still checked.
   virtual Result<> verify(StoppedMember& member) = 0;
+  // Adds those whose Raft logs belong in the member's journal, for a salvage. It does not use logs().
+  virtual Result<> list(StoppedMember& /*member*/, SavedReplicas& /*replicas*/) { return {}; }
 };
 
 }  // namespace aspen::module

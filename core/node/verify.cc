@@ -14,7 +14,6 @@
 #include "core/journal/overlay_directory.h"
 #include "core/journal/posix_directory.h"
 #include "core/module/mirror.h"
-#include "core/module/verifier.h"
 #include "core/modules/list.h"
 #include "core/node/data_dir.h"
 #include "core/raft/log_journal.h"
@@ -267,6 +266,16 @@ Result<VerifyReport> verify_directory(const std::string& path, const std::functi
   if (error) return fail(Code::IO, "cannot read {}: {}", path, error.message());
   return verify_backup(
       path, [](const std::string& folder) { return journal::PosixDirectory::existing(folder); }, stop);
+}
+
+Result<module::SavedReplicas> saved_replicas(const DataDir& dir, std::vector<raft::EntryPtr> entries) {
+  Problems unused;
+  VerifiedMember member(dir, Log{.json = {}, .entries = std::move(entries), .spans = {}}, unused);
+  module::SavedReplicas replicas;
+  for (const module::Descriptor* one : module::schema().modules()) {
+    if (one->verifier != nullptr) ASPEN_CHECK(one->verifier()->list(member, replicas));
+  }
+  return replicas;
 }
 
 Result<VerifyReport> verify_backup(const std::string& path, const OpenFolder& open_folder,

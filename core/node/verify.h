@@ -16,8 +16,11 @@
 
 #include "core/backup/backup_location.h"
 #include "core/base/error.h"
+#include "core/module/verifier.h"
 
 namespace aspen::node {
+
+class DataDir;
 
 struct VerifyReport {
   // One line of JSON: {"kind": "backup" or "node", "path", "ok", "problems": [{"code", "message"}]} and what
@@ -34,5 +37,8 @@ Result<VerifyReport> verify_directory(const std::string& path, const std::functi
 // The same of a backup that `open_folder` finds.
 Result<VerifyReport> verify_backup(const std::string& path, const OpenFolder& open_folder,
                                    const std::function<bool()>& stop);
+
+// What the modules list. `entries` are the default store's log. Requires: its state is intact.
+Result<module::SavedReplicas> saved_replicas(const DataDir& dir, std::vector<raft::EntryPtr> entries);
 
 }  // namespace aspen::node

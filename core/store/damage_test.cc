@@ -70,6 +70,15 @@ class StoreDamage : public testing::Test {
       if (at != Bytes::npos) file.seekp(static_cast<std::streamoff>(at)).put('?');
     }
   }
+  std::filesystem::path file_with(std::string_view prefix, const Bytes& text = {}) const {
+    for (const auto& entry : std::filesystem::directory_iterator(path_)) {
+      std::ifstream file(entry.path());
+      if (entry.path().filename().string().starts_with(prefix) &&
+          Bytes(std::istreambuf_iterator<char>(file), {}).contains(text))
+        return entry.path();
+    }
+    return {};
+  }
   Result<> put_rows(int from, int to, int step, int version, size_t size = 200) {
     Batch batch;
     for (int row = from; row < to; row += step) batch.put(key(row), value(row + version, size));
@@ -134,6 +143,53 @@ TEST_F(StoreDamage, ASalvageHasExactlyTheRowsThatAGetFinds) {
   EXPECT_TRUE(holes.keys.contains(key(60))) << "an older table names it";
   EXPECT_EQ(holes.ranges.size(), 4U);  // two begin at the first row
   EXPECT_GT(found.size(), 1350U);
+}
+
+TEST_F(StoreDamage, AManifestIsWrittenAgainFromItsCopy) {
+  namespace fs = std::filesystem;
+  const std::function<void(const fs::path&)> ways[] = {
+      [](const fs::path& file) { fs::remove(file); },
+      [](const fs::path& file) { fs::resize_file(file, fs::file_size(file) - 10); },
+      [](const fs::path& file) { std::fstream(file).seekp(40).write(Bytes(60, '\0').data(), 60); }};
+  int version = 0;
+  for (const char* name : {"MANIFEST-", "MANIFEST.copy"}) {
+    for (const auto& damage : ways) {
+      reopen();
+      ASSERT_TRUE(put_rows(0, 1, 1, ++version));
+      store_.reset();
+      damage(file_with(name));
+      EXPECT_EQ(check_rocksdb(path_).has_value(), name == BytesView("MANIFEST.copy"));
+      ASSERT_NO_FATAL_FAILURE(reopen());
+      EXPECT_EQ(store_->get(key(0)).value(), value(version));
+    }
+  }
+}
+
+TEST_F(StoreDamage, AStoppedStoreWithoutATableKeepsTheRowsOfTheOthers) {
+  for (const bool is_cut : {false, true}) {
+    path_ = dir_.path(is_cut ? "cut" : "missing");
+    reopen();
+    ASSERT_TRUE(put_rows(0, 100, 1, 0));
+    Batch batch;
+    batch.erase(key(50));
+    ASSERT_TRUE(store_->write(std::move(batch), Sync::yes));
+    ASSERT_TRUE(put_rows(20, 81, 20, 1000));
+    store_.reset();
+    const std::filesystem::path newest = file_with("0", value(1020));
+    is_cut ? std::filesystem::resize_file(newest, 100) : (void)std::filesystem::remove(newest);
+
+    Holes holes;
+    const std::unique_ptr<Reader> rows = salvage_rocksdb(path_, holes).value();
+    std::map<Bytes, Bytes> found;
+    const std::unique_ptr<Iterator> at = rows->iterate();
+    for (at->seek({}); at->valid(); at->next()) found.emplace(at->key(), at->value());
+    ASSERT_TRUE(at->status());
+    EXPECT_EQ(holes.ranges, (std::map<Bytes, Bytes>{{key(20), key(80) + '\0'}}));
+    EXPECT_FALSE(found.contains(key(50)));
+    for (int row = 0; row < 100; ++row) {
+      if (row != 20 && row != 50) EXPECT_EQ(found[key(row)], value(row)) << row;
+    }
+  }
 }
 
 TEST_F(StoreDamage, AStartAfterAFailedSyncFindsWhatWasDurable) {

@@ -11,6 +11,7 @@
 
 #include "core/base/mutant.h"
 #include "core/store/bad_sector.h"
+#include "core/store/manifest_copy.h"
 
 namespace aspen::store {
 namespace {
@@ -92,6 +93,21 @@ class TableFiles final : public rocksdb::FileSystemWrapper {
     if (descriptor < 0) return FileSystemWrapper::NewRandomAccessFile(path, options, file, debug);
     *file = std::make_unique<TableFile>(path, descriptor);
     return IOStatus::OK();
+  }
+
+  IOStatus NewWritableFile(const std::string& path, const rocksdb::FileOptions& options,
+                           std::unique_ptr<rocksdb::FSWritableFile>* file,
+                           rocksdb::IODebugContext* debug) override {
+    IOStatus status = FileSystemWrapper::NewWritableFile(path, options, file, debug);
+    if (status.ok()) copy_if_manifest(path, *file);
+    return status;
+  }
+
+  IOStatus RenameFile(const std::string& from, const std::string& to, const rocksdb::IOOptions& options,
+                      rocksdb::IODebugContext* debug) override {
+    IOStatus status = FileSystemWrapper::RenameFile(from, to, options, debug);
+    if (status.ok()) publish_manifest_copy(to);
+    return status;
   }
 
   IOStatus DeleteFile(const std::string& path, const rocksdb::IOOptions& options,

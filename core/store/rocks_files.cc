@@ -25,11 +25,13 @@
 #include "core/base/log.h"
 #include "core/base/memory_budget.h"
 #include "core/base/mutant.h"
+#include "core/store/manifest_copy.h"
 #include "core/store/reserve.h"
 #include "core/store/rocks_compat.h"
 #include "core/store/rocks_env.h"
 #include "core/store/rocks_iterator.h"
 #include "core/store/rocks_process.h"
+#include "core/store/salvage.h"
 #include "core/store/value_reader.h"
 
 namespace aspen::store {
@@ -210,20 +212,6 @@ Result<> create_directory(const std::string& path) {
   return sync_directory(parent.empty() ? "." : parent.string());
 }
 
-// CURRENT only names the manifest, so it can be made again if there is just one.
-void mend_current_file(const std::string& path) {
-  std::vector<std::string> names;
-  if (!rocks_env()->GetChildren(path, &names).ok()) return;
-  if (std::ranges::none_of(names, [](const std::string& name) { return name.ends_with(".sst"); })) return;
-  std::erase_if(names, [](const std::string& name) { return !name.starts_with("MANIFEST-"); });
-  const std::string current = path + "/CURRENT";
-  std::string content;
-  (void)rocksdb::ReadFileToString(rocks_env(), current, &content);
-  if (names.size() != 1 || content == names.front() + '\n') return;
-  if (rocksdb::WriteStringToFile(rocks_env(), names.front() + '\n', current, true).ok())
-    log(LogLevel::error, "{} was damaged, and is written again", current);
-}
-
 // RocksDB begins a log at every start, and removes those before when it writes a memtable of its own into a
 // file. It never has one: they would stay.
 void remove_empty_logs(rocksdb::DB& db, const std::string& path) {
@@ -237,6 +225,18 @@ void remove_empty_logs(rocksdb::DB& db, const std::string& path) {
       fs::remove(entry.path(), ignored);
     }
   }
+}
+
+Result<std::unique_ptr<rocksdb::DB>> open_for_reading(const std::string& path, bool needs_all_tables) {
+  rocksdb::Options options = tuned_options({.path = path});
+  options.create_if_missing = false;
+  options.paranoid_checks = needs_all_tables;
+  options.avoid_unnecessary_blocking_io = false;  // RocksDB 7.8 asserts that only a store for writing does
+  std::unique_ptr<rocksdb::DB> db;
+  ASPEN_CHECK(start_rocksdb_threads());
+  const rocksdb::Status status = open_db(options, path, true, db);
+  if (!status.ok()) return fail(Code::CORRUPT, "{}: {}", path, status.ToString());
+  return db;
 }
 
 class RocksReader final : public Reader {
@@ -267,24 +267,26 @@ Result<std::unique_ptr<Reader>> check_rocksdb(const std::string& path) {
     }
     return fail(Code::NOT_FOUND, "{} holds no store", path);
   }
-  rocksdb::Options options = tuned_options({.path = path});
-  options.create_if_missing = false;
-  options.avoid_unnecessary_blocking_io = false;  // RocksDB 7.8 asserts that only a store for writing does
-  std::unique_ptr<rocksdb::DB> db;
-  ASPEN_CHECK(start_rocksdb_threads());
-  rocksdb::Status status = open_db(options, path, true, db);
-  if (!status.ok()) return fail(Code::CORRUPT, "{}: {}", path, status.ToString());
-  status = db->VerifyChecksum();
+  ASPEN_CHECK(check_manifest(path));
+  ASPEN_TRY(auto db, open_for_reading(path, true));
+  const rocksdb::Status status = db->VerifyChecksum();
   if (!status.ok()) return fail(Code::CORRUPT, "{}: {}", path, status.ToString());
   ASPEN_TRY(const std::shared_ptr<const ValueFiles> values, ValueFiles::open(path));
   return snapshot_with_values(values, [&] { return std::make_unique<RocksReader>(std::move(db), path); });
+}
+
+Result<std::unique_ptr<Reader>> salvage_rocksdb(const std::string& path, Holes& holes) {
+  mend_manifest(path);
+  ASPEN_TRY(auto db, open_for_reading(path, false));
+  ASPEN_TRY(const std::shared_ptr<const ValueFiles> values, ValueFiles::open(path));
+  return snapshot_with_values(values, [&] { return salvage(std::move(db), holes); });
 }
 
 Result<std::unique_ptr<RocksFiles>> RocksFiles::open(const RocksOptions& options) {
   if (options.path.empty()) return fail(Code::INVALID_ARGUMENT, "a store's path is empty");
   ASPEN_CHECK(claim_rocksdb());
   ASPEN_CHECK(create_directory(options.path));
-  mend_current_file(options.path);
+  mend_manifest(options.path);
   auto filters = std::make_shared<ObsoleteFilters>();
   size_t layer_bytes_max = options.memtable_bytes;
   rocksdb::Options tuned = tuned_options(options);

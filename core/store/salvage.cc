@@ -1,9 +1,11 @@
 #include "core/store/salvage.h"
 
+#include <rocksdb/perf_context.h>
 #include <rocksdb/sst_file_reader.h>
 
 #include <deque>
 
+#include "core/base/mutant.h"
 #include "core/store/rocks_compat.h"
 #include "core/store/rocks_iterator.h"
 
@@ -34,6 +36,22 @@ class TableKeys {
   }
   std::optional<BytesView> key() const {
     return !has_ended_ && at_->Valid() ? std::optional(view(at_->key())) : std::nullopt;
+  }
+  // Null if the table erases the key; nothing if it has no readable row of it.
+  std::optional<RowPtr> find(BytesView key) {
+    if (at_ == nullptr || key < first_ || key >= end_) return std::nullopt;
+    const Bytes after = Bytes(key) + '\0';
+    const rocksdb::Slice bound = slice(after);
+    rocksdb::ReadOptions options;
+    options.iterate_upper_bound = &bound;
+    enable_perf_counts();
+    const uint64_t& tombstones = rocksdb::get_perf_context()->internal_delete_skipped_count;
+    const uint64_t before = tombstones;
+    const std::unique_ptr<rocksdb::Iterator> row(table_.NewIterator(options));
+    row->Seek(slice(key));
+    if (row->Valid()) return Row::make(key, view(row->value()));
+    if (tombstones == before || ASPEN_MUTANT("salvage-revives-erased-rows")) return std::nullopt;
+    return RowPtr();
   }
   // A lack of descriptors, for example, says nothing about the table.
   bool has_failed() const { return status_.IsIOError() && !status_.IsPathNotFound(); }
@@ -84,10 +102,15 @@ class TableKeys {
 
 class SalvagedRows final : public Reader {
  public:
-  SalvagedRows(const RocksRows& rows, Holes& holes) : rows_(rows), holes_(holes) {
+  SalvagedRows(const RocksRows& rows, Holes& holes, std::unique_ptr<rocksdb::DB> stopped = nullptr)
+      : stopped_(std::move(stopped)), rows_(rows), holes_(holes) {
     (void)rows_.db.DisableFileDeletions();
     rows_.db.GetLiveFilesMetaData(&files_);
     options_.snapshot = rows_.db.GetSnapshot();
+    if (stopped_ == nullptr) return;
+    std::ranges::sort(files_, {},
+                      [](const auto& file) { return std::pair(file.level, ~file.largest_seqno); });
+    for (const rocksdb::LiveFileMetaData& file : files_) newest_first_.emplace_back(rows_, file, holes_);
   }
   ~SalvagedRows() override {
     rows_.db.ReleaseSnapshot(options_.snapshot);
@@ -95,12 +118,21 @@ class SalvagedRows final : public Reader {
   }
 
   Result<RowPtr> find(BytesView key) const override {
-    Result<RowPtr> row = read_rocks(rows_.db, options_, key, rows_.path);
+    Result<RowPtr> row = read(key);
     return row || row.error().code != Code::CORRUPT ? row : RowPtr();
   }
   std::unique_ptr<Iterator> iterate() const override { return std::make_unique<Cursor>(*this); }
 
  private:
+  Result<RowPtr> read(BytesView key) const {
+    Result<RowPtr> row = read_rocks(rows_.db, options_, key, rows_.path);
+    if (row || row.error().code != Code::CORRUPT) return row;
+    for (TableKeys& table : newest_first_) {
+      if (std::optional<RowPtr> older = table.find(key)) return *std::move(older);
+    }
+    return row;
+  }
+
   class Cursor final : public Iterator {
    public:
     explicit Cursor(const SalvagedRows& of) : of_(of) {
@@ -137,7 +169,7 @@ class SalvagedRows final : public Reader {
       for (;;) {
         ASPEN_TRY(const std::optional<Bytes> key, take_key());
         if (!key) return RowPtr();
-        Result<RowPtr> row = read_rocks(of_.rows_.db, of_.options_, *key, of_.rows_.path);
+        Result<RowPtr> row = of_.read(*key);
         if (row ? static_cast<bool>(*row) : row.error().code != Code::CORRUPT) return row;
         if (!row && of_.holes_.keys.size() < Holes::kMax) of_.holes_.keys.insert(*key);
       }
@@ -148,16 +180,23 @@ class SalvagedRows final : public Reader {
     Result<RowPtr> row_;
   };
 
+  const std::unique_ptr<rocksdb::DB> stopped_;
   const RocksRows rows_;
   Holes& holes_;
   std::vector<rocksdb::LiveFileMetaData> files_;
   rocksdb::ReadOptions options_;
+  mutable std::deque<TableKeys> newest_first_;  // of a stopped store
 };
 
 }  // namespace
 
 std::unique_ptr<Reader> salvage(const RocksRows& rows, Holes& holes) {
   return std::make_unique<SalvagedRows>(rows, holes);
+}
+
+std::unique_ptr<Reader> salvage(std::unique_ptr<rocksdb::DB> stopped, Holes& holes) {
+  const RocksRows rows{*stopped, stopped->GetName()};
+  return std::make_unique<SalvagedRows>(rows, holes, std::move(stopped));
 }
 
 }  // namespace aspen::store

@@ -2,7 +2,7 @@
 //
 // An iterator of RocksDB cannot pass a damaged block, and does not say which table has it. So the keys come
 // from each table by itself, and each row from a lookup. That fails for a key whose newest row may be in the
-// damaged block, so no older row takes its place.
+// damaged block.
 //
 // Thread safety: none.
 #pragma once
@@ -11,6 +11,10 @@
 #include <set>
 
 #include "core/store/store.h"
+
+namespace rocksdb {
+class DB;
+}  // namespace rocksdb
 
 namespace aspen::store {
 
@@ -25,8 +29,13 @@ struct Holes {
 // and are slow. `holes` outlives it.
 std::unique_ptr<Reader> salvage(const Store& store, Holes& holes);
 
+// The same for a store that nobody has open, which may also lack whole tables. Within a hole, a key has the
+// newest row that can be read. Errors: CORRUPT if the list of tables is lost; IO.
+Result<std::unique_ptr<Reader>> salvage_rocksdb(const std::string& path, Holes& holes);
+
 struct RocksRows;
-// The same for RocksDB's part. It gives references in place of large values (value_reader.h).
+// RocksDB's part of these two. It gives references in place of large values (value_reader.h).
 std::unique_ptr<Reader> salvage(const RocksRows& rows, Holes& holes);
+std::unique_ptr<Reader> salvage(std::unique_ptr<rocksdb::DB> stopped, Holes& holes);
 
 }  // namespace aspen::store

@@ -26,7 +26,9 @@ class Damage:
     way: str  # one of WAYS, or "first_bit" for a bit in the file's first block
     members: int
     store: str = ""
-    age: str = "aged"  # "young": the journal still has every entry; "large": a level has several tables
+    # "young": the journal still has every entry; "large": a level has several tables; "crashed": the member was
+    # killed, so only the journal has its last writes
+    age: str = "aged"
     defaults: str | None = "0.5"
 
     def __str__(self) -> str:
@@ -38,30 +40,20 @@ class Damage:
         """Whether the member gets a whole copy again, and nothing is lost."""
         if self.file == "journal":
             return self.members == 3
-        if self.file in ("mark", "current"):
+        if self.file in ("mark", "current", "manifest"):
             return True
         return self.members > 1 or (self.age == "young" and not self.store)
 
     @property
     def prevents_opening(self) -> bool:
         """The first block of a small store's table has the store's own records."""
-        if self.file == "table":
-            return self.way in ("cut", "missing") or (self.way == "first_bit" and self.age != "large")
-        return self.file == "manifest"
+        is_first_block = self.way == "first_bit" and self.age != "large"
+        return self.file == "table" and (self.way in ("cut", "missing") or is_first_block)
 
     @property
     def needs_recovery(self) -> bool:
         """Whether a named store loses its quorum, because one of two replicas cannot open."""
         return self.prevents_opening and self.members == 2 and bool(self.store)
-
-    @property
-    def admitted_loss(self) -> str | None:
-        """Why intact keys become unreachable, where the manual says that they do."""
-        if self.is_mended or self.members > 1:
-            return None
-        if self.file == "journal":
-            return "a sole member with a damaged journal stops"
-        return "a sole member cannot tell which of its keys are current" if self.prevents_opening else None
 
     def apply(self, directory: Path, value: bytes) -> Path:
         """Damages a file, and returns it. A table, value file or journal is hit in the middle of `value`."""
@@ -94,11 +86,16 @@ def spoil(path: Path, way: str, offset: int) -> None:
             os.pwrite(file.fileno(), bytes(len(old)) if way == "block" else bytes([old[0] ^ 1]), offset)
 
 
-def missing_from(folder: Path, values: dict[bytes, bytes]) -> set[bytes]:
-    """The keys whose values are in no table and no value file of a state."""
-    files = [path.read_bytes() for kind in ("table", "values") for path in folder.glob(PATTERNS[kind])]
-    stored = {key: value[HEAD_BYTES:] if len(value) > BLOCK else value for key, value in values.items()}
-    return {key for key, value in stored.items() if not any(value in content for content in files)}
+def missing_from(folder: Path, values: dict[bytes, bytes], unreadable: Path | None = None) -> set[bytes]:
+    """The keys whose values, or a part of them, are in no table and no value file of a state."""
+    paths = [path for kind in ("table", "values") for path in folder.glob(PATTERNS[kind]) if path != unreadable]
+    files = [path.read_bytes() for path in paths]
+
+    def is_there(value: bytes) -> bool:
+        parts = (value[:16], value[HEAD_BYTES:]) if len(value) > BLOCK else (value,)
+        return all(any(part in content for content in files) for part in parts)
+
+    return {key for key, value in values.items() if not is_there(value)}
 
 
 KINDS = [*itertools.product(PATTERNS, WAYS), ("table", "first_bit")]
@@ -110,6 +107,8 @@ DAMAGES = [
     Damage("table", "block", 2, age="young"),
     Damage("manifest", "cut", 3, age="young"),
     Damage("values", "cut", 3, NAMED, age="young"),
+    *(Damage("journal", way, 1, store, age="crashed") for way in WAYS for store in ("", NAMED)),
+    *(Damage("table", way, 1, age="crashed") for way in ("first_bit", "missing")),
     Damage("values", "bit", 1, defaults=None),
     Damage("values", "bit", 1, age="young", defaults=None),
     Damage("values", "block", 3, defaults=None),

@@ -1,7 +1,6 @@
 """One row of damage: writes, damages a stopped member, and then reads, backs up, overwrites and adds a member.
 
-A wrong or short answer is an AssertionError in every row. Intact data that cannot be had is `Unreachable`, which is
-raised last, so a row that expects it has passed all other checks.
+A wrong or short answer fails the row, and so does intact data that cannot be had.
 """
 
 import bisect
@@ -18,14 +17,13 @@ from damage_support import DAMAGE_WORDS, PREFIX, WAIT, Member, Model, Site, chec
 
 # Rounds, keys in each, and the bytes of most values and of every fifth. That is 2.5, 10 and 72 MiB.
 SHAPES = {"young": (3, 200, 500, 20_000), "aged": (3, 200, 500, 90_000), "large": (5, 1000, 15_000, 15_000)}
+SHAPES["crashed"] = SHAPES["aged"]
+WHOLE_FILE = "cut", "missing"
+LOG, RECORDS = "events", (b"first", b"second")
 BATCH, LARGE_BYTES = 20, 90_000
 FULL_TABLE_BYTES, TABLE_MAGIC = 30 << 20, bytes.fromhex("f7cff485b741e288")  # the last bytes of a finished table
 KEYS_NEAR_BLOCK_MAX = 40  # a zeroed block of the disk spoils two blocks of a table
 SERVING_WAIT, BRIEF_WAIT = 15, 3  # for a damaged store that has to answer, and for one that may not
-
-
-class Unreachable(Exception):
-    pass
 
 
 def key(number: int) -> bytes:
@@ -39,12 +37,13 @@ class Scenario:
         self.members = site.found(damage.members, damage.store)
         self.victim = self.members[0]
         self.lost: set[bytes] = set()  # the keys whose values the damage has destroyed in the victim's state
-        self.is_harmful = True  # a manifest without its last records may only be an older state
+        self.is_harmful = True
+        self.revision = 0  # of the last write
         self.backups = 0
 
     def run(self) -> None:
         self.fill()
-        self.victim.stop()
+        self.victim.kill() if self.damage.age == "crashed" else self.victim.stop()
         self.inflict()
         if self.damage.is_mended:
             self.expect_mending()
@@ -69,8 +68,10 @@ class Scenario:
                 self.victim.stop()
                 self.victim.start()
         with self.connect() as node:
+            for record in RECORDS if self.damage.members == 1 else ():
+                node.event_log(LOG).append(record, timeout=WAIT)
             for number, size in (5, large_bytes), (6, small_bytes), (10, None), (11, None):
-                self.model.write(node, {key(number): size})
+                self.revision = self.model.write(node, {key(number): size})
         self.site.wait_until_healthy()
         if self.damage.age == "large":
             wait_for("a merge that writes two tables", self.first_key_of_second_table)
@@ -92,9 +93,22 @@ class Scenario:
             target = self.first_key_of_second_table() or target
         path = self.damage.apply(self.victim.directory, values[target])
         if self.damage.file in ("table", "values") and not self.damage.is_mended and not is_large:
-            self.lost = missing_from(path.parent, values)
+            # A table's index is at its end.
+            self.lost = missing_from(path.parent, values, path if path.suffix + self.damage.way == ".sstcut" else None)
+        if self.damage.age == "crashed":
+            self.lost = self.lost_after_crash()
         self.is_harmful = bool(self.victim.problems())
-        assert self.is_harmful or self.damage.file in ("manifest", "mark"), f"aspen verify misses the damage to {path}"
+        assert self.is_harmful or self.damage.file == "mark", f"aspen verify misses the damage to {path}"
+
+    def lost_after_crash(self) -> set[bytes]:
+        """The journal has the last writes. A damaged frame costs its batch, and a lost end also the deletions."""
+        segments = [path.read_bytes() for path in self.victim.directory.glob("journal/*.journal")]
+        if self.damage.file == "table":
+            return self.lost - {key(5), key(6)}
+        folder = next(self.victim.directory.glob("stores/*/" if self.damage.store else "state/"))
+        values = self.model.values()
+        lost = {one for one in missing_from(folder, values) if not any(values[one] in bytes_ for bytes_ in segments)}
+        return lost | ({key(10), key(11)} if self.damage.way in WHOLE_FILE else set())
 
     def expect_mending(self) -> None:
         repairs = self.damage.file == "journal" or (self.damage.members > 1 and not self.damage.defaults)
@@ -119,33 +133,30 @@ class Scenario:
     def expect_survivor(self) -> None:
         """One of two members cannot be repaired, because the other has no quorum. That one still has everything."""
         self.expect_refusal()
+        assert "not a sole member" in self.site.run("salvage", self.victim.directory)[1] or self.damage.way in WHOLE_FILE
         with self.connect() as node:
             self.model.check_range(node, timeout=1)
             self.model.check_whole(node, stale=True)
         assert self.finish_backup(*self.begin_backup("--stale")) == set(), "the survivor's backup is not complete"
 
     def expect_partial_loss(self) -> None:
-        if self.damage.file == "journal":
+        if self.damage.file == "journal" or self.damage.prevents_opening:
             self.expect_refusal()
-            raise Unreachable("the member does not start")
-        if not self.victim.spawn().becomes_ready():
-            assert "CORRUPT" in self.victim.said(), "the member does not say why it cannot start"
-            assert not self.spoils_one_block(), "the member does not start, although its own records are intact"
-            raise Unreachable("the member does not start")
-        must_serve = self.damage.file == "values" or self.spoils_one_block()
-        errors, lists_keys, omitted = self.probe(SERVING_WAIT if must_serve else BRIEF_WAIT)
-        assert self.victim.running(), "the member has stopped"
-        newcomer = self.invite()
-        if self.spoils_one_block():
-            assert 0 < len(errors) <= KEYS_NEAR_BLOCK_MAX, summary(errors)
-            assert omitted is not None, "a stale backup fails"
-            assert omitted <= errors.keys(), f"the backup omits the readable keys {sorted(omitted - errors.keys())}"
-            self.expect_no_spread(newcomer)
+            self.expect_salvage()
             return
-        if errors.keys() - self.lost or not lists_keys or omitted is None:
-            self.expect_no_spread(newcomer)
-            facts = f"{len(self.lost)} values are lost; keys are listed: {lists_keys}; backed up: {omitted is not None}"
-            raise Unreachable(f"{facts}; {summary(errors)}")
+        self.victim.start()
+        errors, lists_keys, omitted = self.probe(SERVING_WAIT)
+        assert self.victim.running(), "the member has stopped"
+        assert omitted is not None, "a stale backup fails"
+        if self.damage.file == "table":  # a block has one checksum, so all its keys are lost
+            assert 0 < len(errors) <= KEYS_NEAR_BLOCK_MAX, summary(errors)
+            assert omitted <= errors.keys(), f"the backup omits the readable keys {sorted(omitted - errors.keys())}"
+            self.expect_no_spread()
+            self.victim.stop()
+            self.expect_salvage()
+            return
+        newcomer = self.invite()
+        assert lists_keys and errors.keys() <= self.lost, f"{len(self.lost)} values are lost, but {summary(errors)}"
         assert omitted <= self.lost, f"the backup omits the intact keys {omitted - self.lost}"
         if self.damage.age != "young":  # the journal may have given the values back
             assert errors.keys() == self.lost == omitted, f"{self.lost} are lost, but {summary(errors)}"
@@ -156,9 +167,32 @@ class Scenario:
         assert newcomer.becomes_ready(), "the new member does not join after the lost keys were replaced"
         self.expect_whole(newcomer)
 
-    def spoils_one_block(self) -> bool:
-        """A block has one checksum, so all its keys are lost. The way out is to restore a stale backup."""
-        return self.damage.file == "table" and not self.damage.prevents_opening
+    def expect_salvage(self) -> None:
+        """Every key is right or named, and only the keys that the damage has hit are not right."""
+        status, output = self.site.run("salvage", self.victim.directory, "-o", "json")
+        if status != 0 and "--sole" in output:
+            status, output = self.site.run("salvage", self.victim.directory, "--sole", "-o", "json")
+        assert status == 0, output
+        self.site.notes.append(output)
+        omissions = json.loads(output.splitlines()[-1])["omitted"]
+        assert not (problems := self.victim.problems()), f"the salvaged member is not whole: {problems}"
+        assert '"set_aside":null' in self.site.run("salvage", self.victim.directory, "-o", "json")[1]
+
+        self.victim.start()
+        named = self.keys_named([one["name"] for one in omissions if one["kind"] == "key"])
+        lacks_writes = any(one["kind"] == "writes" for one in omissions)
+        with self.connect() as node:
+            found = {entry.key: entry.value for entry in self.model.kv(node).range(PREFIX, timeout=WAIT)}
+            wrong = {one for one, allowed in self.model.allowed.items() if found.get(one) not in allowed}
+            assert lacks_writes or wrong <= named, f"the salvage does not name {sorted(wrong - named)}"
+            near = KEYS_NEAR_BLOCK_MAX if self.damage.file == "table" and self.damage.way not in WHOLE_FILE else 0
+            assert len(wrong - self.lost) <= near, f"intact keys are unreachable: {sorted(wrong - self.lost)}"
+            records = [record.data for record in node.event_log(LOG).read(timeout=WAIT)]
+            assert records == list(RECORDS[: len(records) if lacks_writes else None]), "the event log has changed"
+            node.event_log(LOG).append(b"after the salvage", timeout=WAIT)
+            revision = self.model.write(node, dict.fromkeys([key(0), *wrong], 100))
+            assert revision > self.revision + 1000, "revisions that may have been lost are issued again"
+        self.expect_whole(self.site.member("last").start("--join", self.site.ticket))
 
     def expect_refusal(self) -> None:
         if self.victim.spawn().becomes_ready():
@@ -171,12 +205,16 @@ class Scenario:
         wait_for("`unhealthy`", lambda: self.site.run("health")[1].startswith("unhealthy"))
         wait_for("the log to name a lost key", lambda: any(one.decode() in self.victim.said() for one in errors))
 
-    def expect_no_spread(self, newcomer: Member) -> None:
-        """A member that joins a damaged one gets everything or nothing."""
+    def expect_no_spread(self) -> None:
+        """A member that joins a damaged one gets everything or nothing. It is removed again."""
+        newcomer = self.invite()
         if newcomer.becomes_ready(BRIEF_WAIT):
             self.offer_leadership(newcomer)
             with self.connect() as node:
                 self.model.check_range(node, timeout=BRIEF_WAIT)
+            self.offer_leadership()
+            wait_for("the removal", lambda: self.site.run("member", "remove", newcomer.id, "--force")[0] == 0)
+        newcomer.kill()
 
     def expect_whole(self, newcomer: Member) -> None:
         if self.damage.store:
@@ -260,14 +298,14 @@ class Scenario:
             with aspen.connect(restored.ticket, timeout=WAIT) as node:
                 self.model.check_whole(node, omitted)
             restored.kill()
-        assert saved == len(self.model.values()) - len(omitted), f"{folder.name} has {saved} keys; omitted: {omissions}"
+        assert saved == len(self.model.values().keys() - omitted), f"{folder.name} has {saved} keys; omitted: {omissions}"
         return omitted
 
     def keys_named(self, names: list[str]) -> set[bytes]:
         """A name is a key, a range without its end, or in brackets something that is none of the model's keys."""
         keys = {name.encode() for name in names if not name.startswith("(")}
         for start, end in re.findall(r"\(keys from '(.*)' to (?:'(.*)'|the end)\)", "\n".join(names)):
-            keys |= {one for one in self.model.values() if start.encode() <= one < (end.encode() or b"\xff")}
+            keys |= {one for one in self.model.allowed if start.encode() <= one < (end.encode() or b"\xff")}
         return keys
 
 

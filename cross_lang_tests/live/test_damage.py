@@ -11,13 +11,12 @@ import random
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
 
 import pytest
 from damage_failed_calls import FailedCalls, check_failed_calls
 from damage_power_cuts import PowerCuts, check_power_cuts
 from damage_rows import DAMAGES, Damage
-from damage_scenario import Unreachable, check_damage
+from damage_scenario import check_damage
 from damage_support import NAMED
 
 ROWS_AT_ONCE = 4
@@ -30,16 +29,11 @@ TABLE: list[Row] = [
 
 
 def choose_sample(seed: str) -> list[Row]:
-    """A sole member that loses values, and one row for each size of a cluster that mends itself."""
+    """A sole member that loses values, one that is salvaged, and one row for each size of a cluster that mends itself."""
     pools = [[row for row in DAMAGES if row.file == "values" and not row.is_mended]]
+    pools += [[row for row in DAMAGES if row.age == "crashed"]]
     pools += ([row for row in DAMAGES if row.is_mended and row.members == members] for members in (1, 2, 3))
     return list(map(random.Random(seed).choice, pools))
-
-
-def case(row: Row) -> Any:
-    reason = row.admitted_loss if isinstance(row, Damage) else None
-    marks = [pytest.mark.xfail(reason=reason, raises=Unreachable, strict=True)] if reason else []
-    return pytest.param(row, id=str(row), marks=marks)
 
 
 def check(folder: Path, row: Row) -> None:
@@ -61,12 +55,12 @@ def outcomes(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFa
     pool.shutdown(cancel_futures=True)
 
 
-@pytest.mark.parametrize("row", [case(row) for row in choose_sample(os.environ.get("ASPEN_DAMAGE_SEED", "1"))])
+@pytest.mark.parametrize("row", choose_sample(os.environ.get("ASPEN_DAMAGE_SEED", "1")), ids=str)
 def test_sample(outcomes: dict[Row, Future], row: Row) -> None:
     outcomes[row].result()
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("row", [case(row) for row in TABLE])
+@pytest.mark.parametrize("row", TABLE, ids=str)
 def test_table(outcomes: dict[Row, Future], row: Row) -> None:
     outcomes[row].result()

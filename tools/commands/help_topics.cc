@@ -8,7 +8,7 @@ namespace {
 
 // A command that is missing here is listed under "Other commands".
 constexpr std::pair<const char*, const char*> kHelpTopics[] = {
-    {"Running a cluster", "up node member store group backup verify upgrade clock"},
+    {"Running a cluster", "up node member store group backup verify salvage upgrade clock"},
     {"Monitoring", "status health doctor inspect metrics top"},
     {"Keys and data", "kv watch lease index dir quota collection blob"},
     {"Messages and calls", "pub sub channel bus log call services registry"},

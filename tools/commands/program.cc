@@ -149,6 +149,7 @@ Program::Program(void (*add_sim_command)(Program&))
   add_bench(*this);
   add_backup(*this);
   add_verify(*this);
+  add_salvage(*this);
   add_restore(*this);
   add_upgrade(*this);
   add_clock(*this);

@@ -116,6 +116,7 @@ void add_bench(Program& program);
 void add_bench_watch(Program& program, CLI::App* bench);
 void add_backup(Program& program);
 void add_verify(Program& program);
+void add_salvage(Program& program);
 void add_restore(Program& program);
 void add_upgrade(Program& program);
 void add_clock(Program& program);

@@ -28,6 +28,18 @@ class GroupVerifier final : public module::Verifier {
   Result<> verify(module::StoppedMember& member) override {
     return verify_saved_states(member, "groups", member.logs());
   }
+
+  Result<> list(module::StoppedMember& member, module::SavedReplicas& replicas) override {
+    ASPEN_TRY(const auto folder, member.folder("groups"));
+    if (folder == nullptr) return {};
+    ASPEN_TRY(const std::vector<std::string> names, folder->list());
+    for (const std::string& name : names) {
+      const raft::GroupId group = std::strtoull(name.c_str(), nullptr, 16);
+      ASPEN_TRY(const auto saved, node::ProgramMachine::saved_state(*folder, group));
+      if (saved != nullptr) replicas[group] = {fmt::format("group {}", group), saved->index().value_or(0)};
+    }
+    return {};
+  }
 };
 
 }  // namespace

@@ -13,10 +13,7 @@ class LogVerifier final : public module::Verifier {
   Result<> verify(module::StoppedMember& member) override {
     ASPEN_TRY(folder_, member.folder(kFolder));
     if (folder_ != nullptr) ASPEN_CHECK(check_files(member));
-    ASPEN_CHECK(member.for_each_row(module::Area::event_log, [this](BytesView value) {
-      if (const auto entry = codec::decode<Entry>(value, "catalog entry of a log"))
-        titles_[entry->id()] = module::object_title("log", entry->name);
-    }));
+    ASPEN_CHECK(read_titles(member));
     // A log in memory is not in the journal.
     for (const auto& [group, span] : member.logs()) {
       if (group > kFirstLogGroup && group <= node::kNamedStoreGroupsAfter)
@@ -25,7 +22,26 @@ class LogVerifier final : public module::Verifier {
     return {};
   }
 
+  Result<> list(module::StoppedMember& member, module::SavedReplicas& replicas) override {
+    ASPEN_TRY(folder_, member.folder(kFolder));
+    if (folder_ == nullptr) return {};
+    ASPEN_TRY(files_, Files::list(*folder_));
+    ASPEN_CHECK(read_titles(member));
+    for (const auto& [id, title] : titles_) {
+      ASPEN_TRY(const Files::Checkpoint found, Files::open(folder_, id, files_[id])->read_checkpoint());
+      if (found.state) replicas[kFirstLogGroup + id] = {title, found.state->applied};
+    }
+    return {};
+  }
+
  private:
+  Result<> read_titles(const module::StoppedMember& member) {
+    return member.for_each_row(module::Area::event_log, [this](BytesView value) {
+      if (const auto entry = codec::decode<Entry>(value, "catalog entry of a log"))
+        titles_[entry->id()] = module::object_title("log", entry->name);
+    });
+  }
+
   Result<> check_files(module::StoppedMember& member) {
     const auto note = [&](const Error& problem) { member.note(std::unexpected(problem)); };
     ASPEN_TRY(member.found["event_logs"], verify_files(folder_, note, member.stop));

@@ -152,10 +152,6 @@ Result<> adapt_pins(kv::StateMachine& machine, const std::string& store) {
   return machine.amend(commands);
 }
 
-node::RevisionRange range_of(uint64_t store) {
-  return {node::first_revision_of_store(store), node::kNamedRevisionsApart, kStoreRestoreLeap};
-}
-
 // Blocks on the disk.
 class StoreRestorer {
  public:
@@ -208,8 +204,8 @@ class StoreRestorer {
     ASPEN_TRY(auto rows, home_.open_store(id_, kStoreCacheBytes));
     ASPEN_TRY(machine_, kv::StateMachine::open(std::move(rows), &extension_));
     first_ = first;
-    const uint64_t revision =
-        node::restored_revision(range_of(id_), first.revision, module::Gap::between(first.time, now_));
+    const uint64_t revision = node::restored_revision(node::range_of_store(id_), first.revision,
+                                                      module::Gap::between(first.time, now_));
     ASPEN_TRY(sink_, machine_->begin_with({revision, first.term, {.members = {self_}}, first.time}));
     return {};
   }

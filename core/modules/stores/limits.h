@@ -13,9 +13,6 @@ inline constexpr size_t kStoreNameBytesMax = 128;
 inline constexpr uint32_t kStoreReplicasDefault = 3;
 inline constexpr uint32_t kStoreReplicasMax = 7;
 
-// A restore raises a store's revision by this much, so 64 of them stay within its range (named_store.h).
-inline constexpr uint64_t kStoreRestoreLeap = uint64_t{1} << 36;
-
 // From a commit's holds to the sweep that may end them, at least (pins.h). More blobs make it longer.
 inline constexpr DurationNs kHoldTime = 30 * kSecond;
 

@@ -29,8 +29,7 @@ Result<> begin_empty(kv::StateMachine& machine, const Entry& entry, raft::Config
   const raft::EntryPtr first =
       std::make_shared<const raft::Entry>(1, 1, raft::EntryKind::command, entry.created, kv::encode(raise));
   ASPEN_CHECK(empty->apply({&first, 1}));
-  const node::RevisionRange range{node::first_revision_of_store(entry.id), node::kNamedRevisionsApart,
-                                  kStoreRestoreLeap};
+  const node::RevisionRange range = node::range_of_store(entry.id);
   if (entry.id < node::kStoreIdsAfterRestore)
     return begin_from(machine, *empty, {range.first, 1, std::move(founders), entry.created});
   const uint64_t revision = node::restored_revision(range, range.first, {entry.created, entry.created});
@@ -42,7 +41,7 @@ Result<> begin_empty(kv::StateMachine& machine, const Entry& entry, raft::Config
 // would be given out again, and a watch would pass over the new ones.
 Result<> begin_alone(kv::StateMachine& machine, const raft::Durable& log, const raft::SnapshotMeta& alone) {
   ASPEN_TRY(const auto whole, node::replay(machine.store().snapshot(), machine.extension(), log.entries));
-  const uint64_t leap = ASPEN_MUTANT("store-recovery-repeats-revisions") ? 1 : kStoreRestoreLeap;
+  const uint64_t leap = ASPEN_MUTANT("store-recovery-repeats-revisions") ? 1 : node::kStoreRestoreLeap;
   ASPEN_CHECK(
       begin_from(machine, *whole, {whole->applied() + leap, alone.term, alone.config, whole->last_time()}));
   return node::begin_history(machine, {}, whole->applied(), {});

@@ -8,11 +8,14 @@ namespace {
 
 class StoreVerifier final : public module::Verifier {
  public:
+  Result<> list(module::StoppedMember& member, module::SavedReplicas& replicas) override {
+    ASPEN_CHECK(read_names(member));
+    for (const auto& [id, name] : names_) replicas[node::kNamedStoreGroupsAfter + id] = {title(name)};
+    return {};
+  }
+
   Result<> verify(module::StoppedMember& member) override {
-    ASPEN_CHECK(member.for_each_row(module::Area::store, [this](BytesView value) {
-      if (const auto entry = codec::decode<Entry>(value, "catalog entry of a store"))
-        names_[entry->id] = entry->name;
-    }));
+    ASPEN_CHECK(read_names(member));
     std::map<uint64_t, module::LogSpan> replicas;
     ASPEN_TRY(const auto folder, member.folder("stores"));
     if (folder != nullptr) {
@@ -38,6 +41,12 @@ class StoreVerifier final : public module::Verifier {
   }
 
  private:
+  Result<> read_names(const module::StoppedMember& member) {
+    return member.for_each_row(module::Area::store, [this](BytesView value) {
+      if (const auto entry = codec::decode<Entry>(value, "catalog entry of a store"))
+        names_[entry->id] = entry->name;
+    });
+  }
   static std::string folder_of(uint64_t id) { return fmt::format("stores/{}", id); }
   std::string replica_title(uint64_t id) const {
     return "the replica of " + (names_.contains(id) ? title(names_.at(id)) : "a named store");
