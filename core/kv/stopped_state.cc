@@ -3,6 +3,7 @@
 #include <ranges>
 
 #include "core/base/mutant.h"
+#include "core/kv/generations.h"
 #include "core/kv/leases.h"
 #include "core/kv/overlay.h"
 #include "core/store/scratch.h"
@@ -20,17 +21,11 @@ Result<uint32_t> find_generation(const store::Reader& rows) {
     return head.generation;
   }
   uint32_t found = 1;
-  const std::unique_ptr<store::Iterator> row = rows.iterate();
-  row->skip_values();
-  for (row->seek(layout::generation_prefix(1)); row->valid();) {
-    uint32_t generation = 0;
-    for (const char byte : row->key().substr(0, layout::kGenerationBytes))
-      generation = generation << 8U | static_cast<uint8_t>(byte);
+  ASPEN_TRY(const std::vector<uint32_t> generations, generations_after(rows, 0));
+  for (const uint32_t generation : generations) {
     ASPEN_TRY(const store::RowPtr unfinished, rows.find(unfinished_restore_key(generation)));
     if (!unfinished) found = generation;
-    row->seek(layout::generation_prefix(generation + 1));
   }
-  ASPEN_CHECK(row->status());
   return found;
 }
 

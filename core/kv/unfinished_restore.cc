@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/kv/generations.h"
 #include "core/kv/layout.h"
 
 namespace aspen::kv {
@@ -44,16 +45,11 @@ Bytes encode(const UnfinishedRestore& restore) {
 
 Result<std::optional<UnfinishedRestore>> find_unfinished_restore(const store::Reader& store,
                                                                  uint32_t generation) {
-  std::unique_ptr<store::Iterator> it = store.iterate();
-  it->skip_values();
-  it->seek_to_last();
-  ASPEN_CHECK(it->status());
-  if (!it->valid() || it->key().size() <= layout::kGenerationBytes) return std::nullopt;
-  uint32_t last = 0;
-  for (char byte : it->key().substr(0, layout::kGenerationBytes))
-    last = last << 8 | static_cast<uint8_t>(byte);
-  if (last <= generation || it->key() != unfinished_restore_key(last)) return std::nullopt;
-  ASPEN_TRY(UnfinishedRestore restore, decode(last, it->value()));
+  ASPEN_TRY(const std::vector<uint32_t> later, generations_after(store, generation));
+  if (later.empty()) return std::nullopt;
+  ASPEN_TRY(const store::RowPtr row, store.find(unfinished_restore_key(later.back())));
+  if (!row) return std::nullopt;
+  ASPEN_TRY(UnfinishedRestore restore, decode(later.back(), row->value()));
   return restore;
 }
 

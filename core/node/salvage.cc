@@ -67,12 +67,18 @@ class MemberSalvage {
     journal::OverlayDirectory unchanged(*folder);
     const auto opened = raft::LogJournal::open(unchanged, new_journal_options());
     if (!opened && opened.error().code != Code::CORRUPT) return std::unexpected(opened.error());
-    is_journal_damaged_ = !opened || !(*opened)->peer(kStoreGroup);
     ASPEN_TRY(logs_, raft::salvage_logs(*folder));
-    logs_.may_lack_ends &= is_journal_damaged_;
-    if (logs_.may_lack_ends)
-      omit({"writes", "(the last ones of any store or log)", "they may have been in the damaged journal"});
+    is_journal_damaged_ = !opened;
+    // A start that finds no journal begins an empty one.
+    if ((std::exchange(logs_.may_lack_ends, false) && !opened) || logs_.groups[kStoreGroup].last_index() == 0)
+      note_lost_end();
     return {};
+  }
+
+  void note_lost_end() {
+    is_journal_damaged_ = true;
+    if (!std::exchange(logs_.may_lack_ends, true))
+      omit({"writes", "(the last ones of any store or log)", "they may have been in the damaged journal"});
   }
 
   bool has_other_voters(const raft::Config& config) const {
@@ -122,16 +128,19 @@ class MemberSalvage {
   }
 
   // Whether a start would find the state whole, and the log continuing it.
-  Result<bool> is_intact(const std::string& path, const raft::SalvagedLog& log) const {
+  Result<bool> is_intact(const std::string& path, const raft::SalvagedLog& log) {
     if (logs_.may_lack_ends || !log.is_whole()) return false;
     auto rows = store::check_rocksdb(path);
     auto found =
         rows ? kv::scan_store(*std::move(rows), [] { return false; }) : std::unexpected(rows.error());
     if (!found && found.error().code == Code::NOT_FOUND) return log.start->index == 0;
     if (!found && found.error().code != Code::CORRUPT) return forward_error(std::move(found));
-    return found && found->problems.empty() &&
-           module::check_fit({log.start->index, log.last_index()}, found->state.applied, found->restored,
-                             path);
+    if (!found) return false;
+    const bool fits =
+        module::check_fit({log.start->index, log.last_index()}, found->state.applied, found->restored, path)
+            .has_value();
+    if (!fits && found->state.applied > log.last_index()) note_lost_end();
+    return fits && found->problems.empty();
   }
 
   Result<> salvage_store(raft::GroupId group, const std::string& folder, const RevisionRange& range) {

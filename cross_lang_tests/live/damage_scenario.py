@@ -141,7 +141,10 @@ class Scenario:
 
     def expect_partial_loss(self) -> None:
         if self.damage.file == "journal" or self.damage.prevents_opening:
-            self.expect_refusal()
+            if self.damage.store and self.damage.file == "table":  # the member runs without that store
+                self.victim.start().stop()
+            else:
+                self.expect_refusal()
             self.expect_salvage()
             return
         self.victim.start()
@@ -190,6 +193,7 @@ class Scenario:
             records = [record.data for record in node.event_log(LOG).read(timeout=WAIT)]
             assert records == list(RECORDS[: len(records) if lacks_writes else None]), "the event log has changed"
             node.event_log(LOG).append(b"after the salvage", timeout=WAIT)
+            node.kv.put("expiring", "it may have been lost", timeout=WAIT)
             revision = self.model.write(node, dict.fromkeys([key(0), *wrong], 100))
             assert revision > self.revision + 1000, "revisions that may have been lost are issued again"
         self.expect_whole(self.site.member("last").start("--join", self.site.ticket))

@@ -50,7 +50,7 @@ std::string usual_hint(const Failure& failure) {
       return "use this node's original --dir, or an empty one for a new node";
     case ASPEN_CORRUPT:
       return "if other members have the data: to start afresh, join as a new node with an empty --dir; keep "
-             "the damaged one until then";
+             "the damaged one until then. For a sole member, see `aspen salvage --help`";
     case ASPEN_IO:
       return "check free space, permissions and the kernel log";
     case ASPEN_COMPACTED:
