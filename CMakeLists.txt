@@ -1,14 +1,16 @@
 cmake_minimum_required(VERSION 3.25)
+include(cmake/compiler.cmake)
 project(aspen VERSION 0.5.0 LANGUAGES C CXX)
 
 # GCC 12 miscompiles coroutines (awaits in conditions hang, temporaries are destroyed twice).
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
-  message(FATAL_ERROR "aspen: GCC ${CMAKE_CXX_COMPILER_VERSION} miscompiles coroutines; use clang++-19, or GCC 13 or newer.")
+  message(FATAL_ERROR "aspen: GCC ${CMAKE_CXX_COMPILER_VERSION} miscompiles coroutines; use Clang 19 or GCC 13, or newer.")
 endif()
 
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_C_STANDARD 99)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_CXX_VISIBILITY_PRESET hidden)
@@ -21,7 +23,12 @@ if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release)
 endif()
 
-option(ASPEN_TESTS "build the C and C++ tests" ON)
+# -DASPEN_TESTS=ON or OFF decides whether the C and C++ tests are built. Otherwise they are once GoogleTest is installed.
+if(NOT DEFINED ASPEN_TESTS)
+  find_package(GTest 1.12 CONFIG QUIET)
+  set(ASPEN_TESTS ${GTest_FOUND})
+endif()
+option(ASPEN_WERROR "make warnings errors, as the project's own checks do" OFF)
 option(ASPEN_TOOLS "build the aspen command, the examples and the benchmarks" ON)
 option(ASPEN_EXAMPLES "with ASPEN_TOOLS, build the examples and the benchmarks too" ON)
 set(ASPEN_SANITIZE "" CACHE STRING "sanitizers, as -fsanitize takes them")
@@ -35,7 +42,9 @@ if(CCACHE)
 endif()
 
 include(cmake/aspen.cmake)
-include(cmake/blake3.cmake)
+foreach(part sources blake3 ngtcp2 rocksdb wslay)
+  include(cmake/${part}.cmake)
+endforeach()
 include(cmake/release.cmake)
 
 foreach(folder base rt actor crypto net store journal raft kv module group kv_service backup replicas modules node lab)

@@ -7,25 +7,29 @@ CROSS := $(if $(ARCH),$(filter-out $(shell dpkg --print-architecture),$(patsubst
 ifneq ($(filter-out arm64,$(CROSS)),)
 $(error cannot build for ARCH=$(ARCH) here; use ARCH=arm64, or leave it out to build for this machine)
 endif
-# Packages are for glibc 2.28 wherever its sysroot can be made. GLIBC=system packages build/release instead.
+# Packages are for glibc 2.28 wherever its sysroot can be made. GLIBC=system uses this machine's libraries instead.
 GLIBC = $(shell grep -qsx VERSION_CODENAME=bookworm /etc/os-release && [ "$$(uname -m)" = x86_64 ] && \
   command -v micromamba >/dev/null && echo 2.28 || echo system)
 ifneq ($(filter-out 2.28 system,$(GLIBC)),)
 $(error cannot build for GLIBC=$(GLIBC); use GLIBC=2.28 or GLIBC=system)
 endif
 PLATFORM := $(or $(CROSS),$(if $(filter 2.28,$(GLIBC)),manylinux))
-.PHONY: install packages test-packages test-hosts command-arm64 command-manylinux dogfood site
+.PHONY: install packages test-packages test-hosts command-arm64 command-manylinux command-system dogfood site
 .PHONY: help setup configure command build test test-long lint demo demo-kv torture soak proofs mutants asan tsan fuzz bench bench-etcd format clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 20
 
-setup: ## install what is missing (apt packages, Python packages in build/venv)
+setup: ## show and install what a full build lacks (apt packages, Python packages in build/venv)
 	@scripts/setup
 
+define CONFIGURE
+@echo "build: release into build/release"
+@cmake --preset release >build/cmake.log 2>&1 || { cat build/cmake.log; exit 1; }
+endef
+
 configure: setup
-	@echo "build: release into build/release"
-	@cmake --preset release >build/cmake.log 2>&1 || { cat build/cmake.log; exit 1; }
+	$(CONFIGURE)
 
 command: configure ## build only build/release/bin/aspen and build/release/lib/libaspen.so
 	@cmake --build --preset release --target aspen_command aspen_plugins
@@ -37,14 +41,15 @@ install: command ## install the command, the library and the header (PREFIX=/usr
 	@cmake --install build/release --prefix "$(patsubst ~/%,$(HOME)/%,$(PREFIX))"
 	@if [ -z "$(DESTDIR)" ] && [ "$$(id -u)" = 0 ]; then /sbin/ldconfig; fi
 
-command-arm64 command-manylinux: command-%:
-	@scripts/setup --$*
+command-arm64 command-manylinux command-system: command-%:
+	@scripts/setup --$(subst system,packages,$*)
+	@mkdir -p build/$*
 	@echo "build: $* into build/$*/release"
 	@cmake --preset $* >build/$*/cmake.log 2>&1 || { cat build/$*/cmake.log; exit 1; }
 	@cmake --build --preset $* --target aspen_command aspen_plugins
 
 packages: export ASPEN_PLATFORM = $(PLATFORM)
-packages: command$(PLATFORM:%=-%) ## write the Python, Node.js, C and Go packages to dist/ (ARCH, GLIBC, PYTHONS, PYPI_NAME, NPM_NAME, GO_MODULE)
+packages: command-$(or $(PLATFORM),system) ## write the Python, Node.js, C and Go packages to dist/ (ARCH, GLIBC, PYTHONS, PYPI_NAME, NPM_NAME, GO_MODULE)
 	@scripts/setup --packages
 	@build/venv/bin/python -B packaging/make_packages.py $${GO_MODULE:+--go-module "$$GO_MODULE"} $${PYTHONS:+--python $$PYTHONS} \
 	  $${PYPI_NAME:+--pypi-name "$$PYPI_NAME"} $${NPM_NAME:+--npm-name "$$NPM_NAME"}
@@ -63,10 +68,12 @@ else
 	@build/venv/bin/python -B -m pytest -v -p no:cacheprovider packaging/tests/test_arm64.py
 endif
 
-test: setup ## build, lint, and run the tests in every language
+test: ## build, lint, and run the tests in every language
+	@scripts/setup --lint
 	@scripts/test
 
-test-long: setup ## run the slow tests: thousands of simulations, exhaustive explorations, a rolling upgrade
+test-long: ## run the slow tests: thousands of simulations, exhaustive explorations, a rolling upgrade
+	@scripts/setup --long
 	@scripts/test --full build demo python live commands go node docs cpp long
 
 site: build demo ## build the manual, with search and the API references, into build/site
@@ -77,11 +84,12 @@ lint: ## run the linters and type checkers
 	@scripts/setup --lint
 	@scripts/lint
 
-demo: setup ## count words in four languages through a live migration and a crash (INPUT=FILE)
-	@scripts/demo --check-input $${INPUT:+"$$INPUT"}
-	@$(MAKE) --no-print-directory configure
+demo: ## count words in four languages through a live migration and a crash (INPUT=FILE)
+	@scripts/setup-demo
+	@build/venv/bin/python scripts/demo --check-input $${INPUT:+"$$INPUT"}
+	$(CONFIGURE)
 	@cmake --build --preset release --target aspen_command example_print_counts
-	@scripts/demo $${INPUT:+"$$INPUT"}
+	@build/venv/bin/python scripts/demo $${INPUT:+"$$INPUT"}
 
 demo-kv: command ## three nodes, five languages, a killed leader, and no lost write
 	@cmake --build --preset release --target example_c example_cpp

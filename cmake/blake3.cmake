@@ -1,60 +1,17 @@
 # The target aspen_blake3: the official C implementation of BLAKE3, with its SIMD code.
 #
-# Few distributions package it, but the `blake3` crate contains it. The first of these is used: the system's
-# libblake3; the pinned crate, which cargo downloads; the crate that Debian's librust-blake3-dev installs.
+# Few distributions package it, but the `blake3` crate contains it.
 
-set(blake3_version 1.8.9)
-set(blake3_sha256 68fe79e887dd9b3d00ffb29973ff39df3d99b81e6fefbde49636989bd56264d6)
-set(ASPEN_BLAKE3_CRATE "" CACHE FILEPATH "a copy of blake3-${blake3_version}.crate, for builds without a network")
-
-pkg_check_modules(blake3 QUIET IMPORTED_TARGET libblake3)
+pkg_check_modules(blake3 QUIET IMPORTED_TARGET libblake3>=1.3)
 if(blake3_FOUND)
   add_library(aspen_blake3 ALIAS PkgConfig::blake3)
   return()
 endif()
 
-# Sets `out` to the crate's archive in cargo's cache, downloading it if necessary; empty if that fails.
-function(aspen_find_blake3_crate out)
-  set(home $ENV{CARGO_HOME})
-  if(NOT home)
-    set(home $ENV{HOME}/.cargo)
-  endif()
-  set(pattern ${home}/registry/cache/*/blake3-${blake3_version}.crate)
-  file(GLOB found ${pattern})
-  find_program(cargo cargo HINTS ${home}/bin NO_CACHE)
-  if(NOT found AND cargo)
-    set(package ${CMAKE_BINARY_DIR}/blake3/fetch)
-    file(WRITE ${package}/src/lib.rs "")
-    file(WRITE ${package}/Cargo.toml
-      "[workspace]\n[package]\nname = 'fetch'\nversion = '0.0.0'\n[dependencies]\nblake3 = '=${blake3_version}'\n")
-    execute_process(COMMAND ${cargo} fetch --quiet WORKING_DIRECTORY ${package} TIMEOUT 300)
-    file(GLOB found ${pattern})
-  endif()
-  list(POP_FRONT found first)
-  set(${out} "${first}" PARENT_SCOPE)
-endfunction()
-
-set(blake3_sources ${CMAKE_BINARY_DIR}/blake3/blake3-${blake3_version}/c)
-if(NOT EXISTS ${blake3_sources}/blake3.h)
-  set(blake3_crate ${ASPEN_BLAKE3_CRATE})
-  if(NOT blake3_crate)
-    aspen_find_blake3_crate(blake3_crate)
-  endif()
-  if(blake3_crate)
-    file(SHA256 ${blake3_crate} blake3_actual)
-    if(NOT blake3_actual STREQUAL blake3_sha256)
-      message(FATAL_ERROR "aspen: ${blake3_crate} does not have the SHA-256 ${blake3_sha256}; remove it")
-    endif()
-    file(ARCHIVE_EXTRACT INPUT ${blake3_crate} DESTINATION ${CMAKE_BINARY_DIR}/blake3)
-  else()
-    file(GLOB blake3_packaged /usr/share/cargo/registry/blake3-1.*/c)
-    if(NOT blake3_packaged)
-      message(FATAL_ERROR "aspen: BLAKE3 is missing. Install libblake3, or cargo, or on Debian or Ubuntu run:\n"
-        "    sudo apt-get install librust-blake3-dev")
-    endif()
-    list(POP_BACK blake3_packaged blake3_sources)
-  endif()
-endif()
+aspen_source(blake3 VERSION 1.8.9 LICENCE CC0-1.0 SETTING ASPEN_BLAKE3_CRATE
+  SHA256 68fe79e887dd9b3d00ffb29973ff39df3d99b81e6fefbde49636989bd56264d6
+  UPSTREAM https://static.crates.io/crates/blake3/blake3-1.8.9.crate)
+set(blake3_sources ${ASPEN_SOURCES}/blake3/c)
 
 set(blake3_files blake3.c blake3_dispatch.c blake3_portable.c)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|AMD64)$")

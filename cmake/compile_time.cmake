@@ -84,8 +84,12 @@ endfunction()
 
 function(aspen_light_level target)
   string(TOUPPER "${CMAKE_BUILD_TYPE}" type)
-  if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_FLAGS_${type} MATCHES "-O[1-3]")
+  if(NOT CMAKE_CXX_FLAGS_${type} MATCHES "-O[1-3]")
+    return()
+  elseif(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
     target_compile_options(${target} PRIVATE "SHELL:-O1 -mllvm -inline-threshold=25 -mllvm -inlinehint-threshold=25")
+  else()
+    target_compile_options(${target} PRIVATE -O1)
   endif()
 endfunction()
 

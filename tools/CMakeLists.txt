@@ -1,7 +1,7 @@
 # The `aspen` command: one file per command in commands/, over aspen.h only. support/ has what they share.
 
-find_package(CLI11 REQUIRED)
-pkg_check_modules(operator_libraries REQUIRED IMPORTED_TARGET libmicrohttpd tomlplusplus)
+find_package(CLI11 2.1 REQUIRED)
+pkg_check_modules(operator_libraries REQUIRED IMPORTED_TARGET libmicrohttpd>=0.9.75 tomlplusplus>=3.3)
 
 file(GLOB sources CONFIGURE_DEPENDS commands/*.cc support/*.cc)
 file(GLOB tests CONFIGURE_DEPENDS tests/*_test.cc)
@@ -14,7 +14,7 @@ aspen_engine_options(aspen_tools aspen_tools_pch)
 aspen_file_local(aspen_tools kExamples kFooter kCreateExamples kListExamples kRemoveExamples)
 
 # glibc's allocator takes a tenth of a member's processor time. The library leaves the choice to its program.
-pkg_check_modules(jemalloc REQUIRED IMPORTED_TARGET jemalloc)
+pkg_check_modules(jemalloc REQUIRED IMPORTED_TARGET jemalloc>=5)
 
 function(aspen_program target name)
   add_executable(${target} ${ARGN})

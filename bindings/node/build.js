@@ -2,7 +2,7 @@
 // Builds the addon, and the engine when there is none yet; npm runs it as the install script.
 //
 //   ASPEN_LIB_DIR=DIR   use DIR/libaspen.so and DIR/../bin/aspen instead of building the engine
-//   CXX, CMAKE          the compiler (default: clang++-19, else c++) and cmake to use
+//   CXX, CMAKE          the compiler (default: see cmake/find-compiler) and cmake to use
 //
 // The Node-API headers come from npm packages, so node-gyp is not needed. The
 // result, build/aspen.node with libaspen.so beside it, finds the engine by its own place ($ORIGIN).
@@ -93,7 +93,8 @@ async function buildAddon() {
   // node-addon-api names its directory relative to where it is run from; its headers lie beside package.json.
   const addonApi = dependency('node-addon-api');
   const nodeApi = path.join(dependency('node-api-headers'), 'include');
-  const compiler = process.env.CXX || (works('clang++-19') ? 'clang++-19' : 'c++');
+  const found = spawnSync('sh', [path.join(root, 'cmake', 'find-compiler')], { encoding: 'utf8' }).stdout;
+  const compiler = process.env.CXX || found.split('\n')[0] || 'c++';
   const compile = [
     ...(works('ccache') ? ['ccache'] : []), compiler,
     // The light level of cmake/compile_time.cmake: the addon only converts values.

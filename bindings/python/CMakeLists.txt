@@ -5,12 +5,13 @@
 # cache or an environment variable).
 cmake_minimum_required(VERSION 3.25)
 
-# The engine wants clang (see the root CMakeLists.txt). $CXX cannot tell a wish from a default here: the build
-# backend sets it to the compiler of the Python it runs in. Another compiler: -C cmake.define.CMAKE_CXX_COMPILER=...
+# $CXX cannot tell a wish from a default here: the build backend sets it to the compiler of the Python it runs in. So
+# it counts only if it can build the engine. Another compiler: -C cmake.define.CMAKE_CXX_COMPILER=...
 if(NOT DEFINED CMAKE_CXX_COMPILER)
-  find_program(ASPEN_CLANGXX clang++-19)
-  if(ASPEN_CLANGXX)
-    set(CMAKE_CXX_COMPILER ${ASPEN_CLANGXX})
+  execute_process(COMMAND sh -c [[sh "$0" || CXX= sh "$0"]] ${CMAKE_CURRENT_SOURCE_DIR}/../../cmake/find-compiler
+    OUTPUT_VARIABLE found ERROR_QUIET)
+  if(found MATCHES "^[^ \n]+")
+    find_program(CMAKE_CXX_COMPILER ${CMAKE_MATCH_0})
   endif()
 endif()
 
@@ -64,7 +65,7 @@ if(CMAKE_CROSSCOMPILING)  # pybind11 has asked this machine's Python
   set_target_properties(_native PROPERTIES SUFFIX .${SKBUILD_SOABI}.so)
 endif()
 target_compile_features(_native PRIVATE cxx_std_20)
-target_compile_options(_native PRIVATE -Wall -Wextra -Werror)
+target_compile_options(_native PRIVATE -Wall -Wextra $<$<BOOL:$ENV{ASPEN_WERROR}>:-Werror>)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")  # the light level of cmake/compile_time.cmake: this only converts values
   target_compile_options(_native PRIVATE "SHELL:-O1 -mllvm -inline-threshold=25 -mllvm -inlinehint-threshold=25")
 endif()

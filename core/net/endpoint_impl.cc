@@ -152,7 +152,7 @@ void EndpointImpl::accept(const Address& from, BytesView packet, const ngtcp2_pk
     end_handshakes(from);
   }
   std::optional<ngtcp2_cid> original;
-  if (!quic::token(initial).empty()) original = stateless_.verify_retry(initial, from);
+  if (initial.tokenlen > 0) original = stateless_.verify_retry(initial, from);
   // Half-open connections are cheap to ask for with a forged address; when they are many, the address has
   // to be proven first, and when they are too many newcomers wait.
   const size_t pending = half_open_ + accepts_.size();

@@ -58,7 +58,7 @@ size_t Link::packet_bytes(TimeNs now) const {
 
 DurationNs Link::round_trip() const {
   if (closed()) return 0;
-  return static_cast<DurationNs>(quic::path_info(quic_).smoothed_rtt);
+  return static_cast<DurationNs>(path_info(quic_).smoothed_rtt);
 }
 
 // Packets and time.
@@ -81,7 +81,7 @@ void Link::receive_packet(const Address& from, BytesView packet, TimeNs now) {
   // A peer that sends larger packets has a congestion window of at least two of mtu_.route_bytes().
   const size_t full_bytes = relayed() ? kRelayedPacketBytes : NGTCP2_MAX_UDP_PAYLOAD_SIZE;
   unanswered_.full = packet.size() >= full_bytes && packet.size() <= kPacketBytesMax;
-  const uint64_t in_flight = liveness_.awaits_answer() ? quic::path_info(quic_).bytes_in_flight : 0;
+  const uint64_t in_flight = liveness_.awaits_answer() ? path_info(quic_).bytes_in_flight : 0;
   received_payload_ = 0;
   after_call(ngtcp2_conn_read_pkt(quic_, &path, &info, byte_data(packet), packet.size(), quic_time(now)));
   if (closed()) return;
@@ -317,7 +317,7 @@ void Link::reset_stream(StreamState& stream, const Error& why) {
   if (!closed()) {
     if (stream.id >= 0) {
       ngtcp2_conn_set_stream_user_data(quic_, stream.id, nullptr);
-      quic::shutdown_stream(quic_, stream.id, to_wire(why.code));
+      ngtcp2_conn_shutdown_stream(quic_, 0, stream.id, to_wire(why.code));
     }
     mark_dirty();
   }

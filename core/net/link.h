@@ -38,8 +38,6 @@
 #include "core/net/liveness.h"
 #include "core/net/mtu_guard.h"
 #include "core/net/paths.h"
-#include "core/net/quic_compat.h"
-#include "core/net/quic_limits.h"
 #include "core/net/quic_memory.h"
 #include "core/net/stateless.h"
 #include "core/net/stream_state.h"
@@ -99,9 +97,6 @@ inline constexpr DurationNs kAckDelayMax = 2 * kMillisecond;
 
 // A datagram of a subprotocol that no release has. It is acknowledged and dropped.
 inline constexpr BytesView kPingDatagram{"\0", 1};
-
-// The smoothed round trip, without most of what a silence has added to it.
-ngtcp2_duration settled_round_trip(const quic::PathInfo& path);
 
 enum class LinkPhase : uint8_t { handshaking, secured, established, closed };
 
@@ -261,8 +256,8 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   ngtcp2_ssize write_stream(std::span<uint8_t> out, ngtcp2_path_storage& path, TimeNs now);
   StreamState* next_sender();
   void queue_sender(StreamState& stream);
-  size_t burst_bytes_max(const quic::PathInfo& path) const;
-  void pace(TimeNs now, const quic::PathInfo& path);
+  size_t burst_bytes_max(const ngtcp2_conn_info& path) const;
+  void pace(TimeNs now);
   void expire_pacing(TimeNs now);
   void begin_mtu_check(TimeNs now);
   void end_mtu_check(TimeNs now);
@@ -274,7 +269,7 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   void fail(int status);
   void peer_closed();
   void end(Error why, Bytes packet);
-  Bytes close_packet(const quic::CloseError& error);
+  Bytes close_packet(const ngtcp2_ccerr& error);
   void mark_dirty() {
     must_write_ = true;
     context_.owner.link_dirty(*this);
@@ -294,12 +289,10 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   const TimeNs created_at_;
   TimeNs latest_time_ = created_at_;
   TimeNs pause_ends_ = kNever;     // a pacing pause that timer_ does not cover
-  TimeNs paced_until_ = 0;         // when the bytes sent so far are due at the pacing rate
   DurationNs round_trip_min_ = 0;  // at the last flush
   WindowMeter sent_;
   WindowMeter received_;
   MtuGuard mtu_;
-  QuicLimits quic_limits_;
   bool sends_large_ = false;
   PacketGrowth growth_;
   std::optional<JumboSearch> jumbo_;

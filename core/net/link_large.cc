@@ -14,8 +14,6 @@ namespace {
 
 // A shorter train saves less than joining it costs.
 constexpr size_t kLargePacketBytesMin = 3 * kPacketBytesMax;
-// About what both ends take for one train. No round trip of one can be shorter.
-constexpr DurationNs kTrainWorkTime = 150 * kMicrosecond;
 // A short header with the longest packet number, a DATAGRAM frame's type and length, and the cipher's tag.
 // The library pads the last few bytes.
 constexpr size_t kProbeOverheadBytes = (1 + kCidBytes + 4) + 5 + 16;
@@ -23,7 +21,7 @@ constexpr size_t kProbeOverheadBytes = (1 + kCidBytes + 4) + 5 + 16;
 }  // namespace
 
 void Link::allow_large_packets(uint32_t version) {
-  sends_large_ = quic_limits_.available();
+  sends_large_ = !mtu_.local();
   if (version < kTrainsVersion) return;
   const Hash digest = hash("aspen/net/train-tag/1", {hash_view(secret())});
   std::memcpy(train_tag_.emplace().data(), digest.data(), sizeof(TrainTag));
@@ -54,7 +52,7 @@ size_t Link::large_bytes_max(size_t burst_bytes) {
   if (stream == nullptr || stream->out.untaken() < kLargePacketBytesMin) return 0;
   if (relayed() || !datagrams_out_.empty()) return 0;
   note_losses(*stream);
-  const quic::PathInfo path = quic::path_info(quic_);
+  const ngtcp2_conn_info path = path_info(quic_);
   const uint64_t rate = path.cwnd * NGTCP2_SECONDS / (path.smoothed_rtt + 1);
   const size_t grown = ASPEN_BUGGIFY("net-train-despite-loss") ? kTrainBytesMax : growth_.bytes_max(rate);
   if (grown < kLargePacketBytesMin) return 0;
@@ -107,13 +105,12 @@ std::optional<ngtcp2_ssize> Link::send_large_packet(DatagramSocket& socket, ngtc
   context_.large_packet.resize(kTrainBytesMax);
   const std::span room(context_.large_packet.data(), bytes);
   bool is_probe = false;
-  quic_limits_.lift_packet_size(bytes);
+  ngtcp2_conn_override_tx_udp_payload_size(quic_, bytes);
   const ngtcp2_ssize size =
       probe_bytes > 0 ? write_probe(room, path, now, is_probe) : fill_packet(room, path, now);
-  quic_limits_.restore_packet_size();
+  ngtcp2_conn_override_tx_udp_payload_size(quic_, 0);
   if (size <= 0) return size;
   growth_.sent_large(now);
-  quic_limits_.raise_shortest_round_trip(kTrainWorkTime);
 
   const BytesView packet = as_bytes(room.data(), static_cast<size_t>(size));
   const Address to = route_ ? route_->address : Address(path.path.remote.addr);

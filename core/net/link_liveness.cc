@@ -6,6 +6,8 @@
 #include "core/base/mutant.h"
 #include "core/net/close_code.h"
 #include "core/net/link.h"
+#include "core/net/quic.h"
+
 namespace aspen::net {
 namespace {
 
@@ -16,11 +18,12 @@ constexpr size_t kSettlingPingsMax = 48;
 constexpr ngtcp2_duration kSettledMargin = 20 * NGTCP2_MILLISECONDS;
 constexpr ngtcp2_duration kQueueingDelayMax = 250 * NGTCP2_MILLISECONDS;
 
-}  // namespace
-
-ngtcp2_duration settled_round_trip(const quic::PathInfo& path) {
+// The smoothed round trip, without most of what a silence has added to it.
+ngtcp2_duration settled_round_trip(const ngtcp2_conn_info& path) {
   return std::min(path.smoothed_rtt, (2 * std::min(path.min_rtt, path.smoothed_rtt)) + kSettledMargin);
 }
+
+}  // namespace
 
 Route Link::current_route() const {
   return route_ ? *route_ : Route{.peer = {}, .address = remote(), .source = source};
@@ -45,7 +48,6 @@ void Link::ping() {
   } else if (liveness_.state() != Liveness::answering && !ASPEN_MUTANT("net-silent-link-backs-off")) {
     ping_via(current_route());
   }
-  if (!ASPEN_MUTANT("net-datagrams-block-the-window")) quic_limits_.allow_probe();
   ping_due_ = true;
   mark_dirty();
 }
@@ -73,7 +75,7 @@ void Link::note_received(uint64_t in_flight_before) {
     unanswered_packet_ = std::exchange(withheld_packet_, {});
     ping_via(current_route());
   }
-  const quic::PathInfo path = quic::path_info(quic_);
+  const ngtcp2_conn_info path = path_info(quic_);
   if (path.bytes_in_flight >= in_flight_before && received_payload_ < kBulkPayloadBytes)
     return liveness_.heard();
   const auto round_trip = std::min({path.smoothed_rtt, path.latest_rtt, path.min_rtt + kQueueingDelayMax});
@@ -91,7 +93,7 @@ void Link::note_received(uint64_t in_flight_before) {
 // True if the packet is withheld. `first`: of its flush. `in_flight` is from before the packet, and is
 // updated.
 bool Link::keep_for_silence(BytesView packet, bool first, uint64_t& in_flight) {
-  const quic::PathInfo path = quic::path_info(quic_);
+  const ngtcp2_conn_info path = path_info(quic_);
   const uint64_t before = std::exchange(in_flight, path.bytes_in_flight);
   if (packet.size() > kPacketBytesMax || in_flight <= before) return false;
   const bool withheld = !first && before >= path.cwnd && liveness_.state() != Liveness::answering;

@@ -49,8 +49,8 @@ struct LinkCallbacks {
   }
 
   // The peer's id in use changes when a path does; its reset token changes with it.
-  static int peer_cid_changed(ngtcp2_conn*, quic::CidStatus type, uint64_t, const ngtcp2_cid*,
-                              const uint8_t* token, void* user) {
+  static int peer_cid_changed(ngtcp2_conn*, ngtcp2_connection_id_status_type type, uint64_t,
+                              const ngtcp2_cid*, const uint8_t* token, void* user) {
     if (token == nullptr || type != NGTCP2_CONNECTION_ID_STATUS_TYPE_ACTIVATE) return 0;
     ResetToken copy;
     std::memcpy(copy.data(), token, copy.size());
@@ -253,11 +253,14 @@ Result<> Link::start(const NodeId* peer, const ngtcp2_pkt_hd* initial,
     status = ngtcp2_conn_client_new(&quic_, &dcid, &scid, &path, NGTCP2_PROTO_VER_V1, &callbacks, &settings,
                                     &params, quic_memory_.allocator(), this);
   } else {
-    quic::set_original_cid(params, original ? *original : initial->dcid);
+    params.original_dcid = original ? *original : initial->dcid;
+    params.original_dcid_present = 1;
     if (original) {
       params.retry_scid_present = 1;
       params.retry_scid = initial->dcid;
-      quic::set_retry_token(settings, *initial);
+      settings.token = initial->token;
+      settings.tokenlen = initial->tokenlen;
+      settings.token_type = NGTCP2_TOKEN_TYPE_RETRY;
     }
     params.stateless_reset_token_present = 1;
     std::memcpy(params.stateless_reset_token, own_reset_token_.data(), own_reset_token_.size());
@@ -267,7 +270,6 @@ Result<> Link::start(const NodeId* peer, const ngtcp2_pkt_hd* initial,
   if (status != 0) {
     return aspen::fail(Code::INTERNAL, "cannot set up a QUIC connection: {}", ngtcp2_strerror(status));
   }
-  quic_limits_ = QuicLimits(quic_, QuicMemory::block_at(quic_), settings, !mtu_.local());
   tls_->set_quic(quic_);
   context_.owner.add_cid(cid_view(scid), *this);
   if (!dialed_) {
@@ -319,7 +321,7 @@ void Link::after_call(int status) {
   if (status != 0) return fail(status);
   for (int64_t id : reset_by_peer_) {
     ngtcp2_conn_set_stream_user_data(quic_, id, nullptr);
-    quic::shutdown_stream(quic_, id, to_wire(Code::CANCELLED));
+    ngtcp2_conn_shutdown_stream(quic_, 0, id, to_wire(Code::CANCELLED));
   }
   reset_by_peer_.clear();
   if (memory_) update_holds();
@@ -332,7 +334,7 @@ void Link::after_call(int status) {
 // The QUIC library gave up the connection.
 void Link::fail(int status) {
   if (closed()) return;
-  quic::CloseError error{};
+  ngtcp2_ccerr error{};
   std::string peer_name = tls_->peer() ? tls_->peer()->short_string() : "?";
   switch (status) {
     case NGTCP2_ERR_DRAINING:
@@ -351,13 +353,13 @@ void Link::fail(int status) {
       if (alert == 120) why = Error(Code::UNSUPPORTED, "the peer does not speak this protocol");
       std::string reason = printable_reason(why.message);
       auto* bytes = reinterpret_cast<const uint8_t*>(reason.data());
-      quic::set_tls_alert(&error, alert, bytes, reason.size());
+      ngtcp2_ccerr_set_tls_alert(&error, alert, bytes, reason.size());
       return end(std::move(why), close_packet(error));
     }
     default:
       break;
   }
-  quic::set_library_error(&error, status, nullptr, 0);
+  ngtcp2_ccerr_set_liberr(&error, status, nullptr, 0);
   end(Error(Code::PROTOCOL,
             fmt::format("node {} at {} broke the protocol: {}", peer_name, where(), ngtcp2_strerror(status))),
       close_packet(error));
@@ -365,9 +367,9 @@ void Link::fail(int status) {
 
 void Link::peer_closed() {
   if (reset_received_) return reset_by_peer();
-  const quic::CloseError error = quic::received_close(quic_);
+  const ngtcp2_ccerr error = *ngtcp2_conn_get_ccerr(quic_);
   BytesView reason = as_bytes(error.reason, error.reasonlen);
-  if (error.type == quic::kApplicationClose) {
+  if (error.type == NGTCP2_CCERR_TYPE_APPLICATION) {
     if (error.error_code == kWireDuplicate) {
       gave_way_ = true;
       return end(Error(Code::CONNECTION_LOST, "gave way to another connection to the peer"), {});
@@ -381,7 +383,7 @@ void Link::peer_closed() {
   end(from_transport(error.error_code, reason), {});
 }
 
-Bytes Link::close_packet(const quic::CloseError& error) {
+Bytes Link::close_packet(const ngtcp2_ccerr& error) {
   Bytes packet(MtuGuard::kSafeBytes, '\0');
   ngtcp2_path_storage path;
   ngtcp2_path_storage_zero(&path);
@@ -396,13 +398,14 @@ Bytes Link::close_packet(const quic::CloseError& error) {
 void Link::close(Error why, uint64_t code, std::string_view reason) {
   if (closed()) return;
   std::string text = printable_reason(reason);
-  quic::CloseError error{};
-  quic::set_application_error(&error, code, reinterpret_cast<const uint8_t*>(text.data()), text.size());
+  ngtcp2_ccerr error{};
+  ngtcp2_ccerr_set_application_error(&error, code, reinterpret_cast<const uint8_t*>(text.data()),
+                                     text.size());
   end(std::move(why), close_packet(error));
 }
 
 std::vector<Bytes> Link::cids() const {
-  std::vector<ngtcp2_cid> live(quic::own_cid_count(quic_));
+  std::vector<ngtcp2_cid> live(ngtcp2_conn_get_scid(quic_, nullptr));
   ngtcp2_conn_get_scid(quic_, live.data());
   std::vector<Bytes> out;
   for (const ngtcp2_cid& cid : live) out.emplace_back(cid_view(cid));

@@ -25,23 +25,6 @@ constexpr size_t kPiecesMax = 16;
 // bytes with the packet number, the frame's type and length, the cipher's tag.
 constexpr size_t kDatagramBytesMax = NGTCP2_MAX_UDP_PAYLOAD_SIZE - 25 - 3 - 16;
 
-// In bytes per nanosecond; 0 leaves it to the library. BBR's own rate fills the path's queue in three ways.
-double paced_rate(const quic::PathInfo& path) {
-  const auto queued = [&](ngtcp2_duration round_trip, double share) {
-    return static_cast<double>(round_trip) > (static_cast<double>(path.min_rtt) * (1 + share)) + kBurstTime;
-  };
-  // Its estimate is a maximum, so slightly too high.
-  double rate = quic::pacing_rate(path) * (queued(path.smoothed_rtt, 0.1) ? 0.93 : 1);
-  // It starts at three times its estimate, and keeps to that for three round trips after the path is full.
-  // If the program never fills the window, the start does not end, and each burst finds the queue empty.
-  const bool idles = path.cwnd > kFlushBytesMax + (2 * path.bytes_in_flight);
-  const bool full = queued(path.latest_rtt, 0.25) || (idles && queued(path.smoothed_rtt, 0.1));
-  if (full && quic::is_starting(path)) rate /= 2.89;
-  // Before its first estimate, it assumes a round trip of a millisecond.
-  return std::min(rate,
-                  2 * static_cast<double>(path.cwnd) / static_cast<double>(settled_round_trip(path) + 1));
-}
-
 }  // namespace
 
 size_t Link::datagram_bytes_max(uint64_t subprotocol) {
@@ -104,44 +87,27 @@ bool Link::holds_ack(TimeNs now) const {
          now < unanswered_.since + kAckDelayMax;
 }
 
-size_t Link::burst_bytes_max(const quic::PathInfo& path) const {
-  // Whatever is sent next waits for the pause after the burst.
-  if (const double rate = paced_rate(path); rate > 0)
-    return std::clamp(static_cast<size_t>(rate * kBurstTime), 2 * kPacketBytesMax, kFlushBytesMax);
+size_t Link::burst_bytes_max(const ngtcp2_conn_info& path) const {
   const uint64_t bytes = std::max<uint64_t>(ngtcp2_conn_get_send_quantum(quic_),
                                             path.cwnd * kBurstTime / (path.smoothed_rtt + 1));
   // On a short path, the window is little more than one burst. Sent in parts, it keeps both ends at work.
   return std::clamp<size_t>(std::min(bytes, path.cwnd / kBurstsPerWindow), 1, kFlushBytesMax);
 }
 
-// `path` is from before the burst. Runs after arm_timer(), so the pause costs a wakeup only if a later flush
-// has to wait for it.
-void Link::pace(TimeNs now, const quic::PathInfo& path) {
+// Runs after arm_timer(), so the pause costs a wakeup only if a later flush has to wait for it.
+void Link::pace(TimeNs now) {
   // During the handshake the round-trip time is still a guess.
   if (phase_ == LinkPhase::handshaking || ASPEN_MUTANT("net-unpaced")) return;
   const TimeNs armed = next_timer();
-  ngtcp2_tstamp from = quic_time(now);
-  if (const double rate = paced_rate(path); rate > 0) {
-    // Acknowledgements leave during a pause too, so counting them could prolong it without end.
-    const uint64_t bytes =
-        std::max(quic::path_info(quic_).bytes_in_flight, path.bytes_in_flight) - path.bytes_in_flight;
-    const auto time_at = [&](double speed) {
-      return static_cast<DurationNs>(static_cast<double>(bytes) / speed);
-    };
-    // Counted from now, each early burst would raise the rate and each late one lower it.
-    paced_until_ = std::max(paced_until_, now - quic::kPacingSlack) + time_at(rate);
-    from = to_ngtcp2(paced_until_ - time_at(quic::pacing_rate(path)));  // the library adds that
-  }
-  ngtcp2_conn_update_pkt_tx_time(quic_, from);
+  ngtcp2_conn_update_pkt_tx_time(quic_, quic_time(now));
   const TimeNs due = next_timer();
   pause_ends_ = due < armed ? due : kNever;
 }
 
-// Ends the pause as if a timer had fired on time: ngtcp2 1.x makes up for lateness with a larger burst.
+// Ends the pause as if a timer had fired on time: ngtcp2 makes up for lateness with a larger burst.
 void Link::expire_pacing(TimeNs now) {
-  if (closed() || pause_ends_ > now + quic::kPacingSlack) return;
-  const TimeNs ended = std::min(now, std::exchange(pause_ends_, kNever));
-  after_call(ngtcp2_conn_handle_expiry(quic_, quic_time(ended)));
+  if (closed() || pause_ends_ > now) return;
+  after_call(ngtcp2_conn_handle_expiry(quic_, quic_time(std::exchange(pause_ends_, kNever))));
 }
 
 void Link::begin_mtu_check(TimeNs now) {
@@ -170,7 +136,7 @@ bool Link::flush(DatagramSocket& socket, TimeNs now) {
   ngtcp2_path_storage path;
   ngtcp2_path_storage_zero(&path);
   bool more = false;
-  const quic::PathInfo info = quic::path_info(quic_);
+  const ngtcp2_conn_info info = path_info(quic_);
   round_trip_min_ = static_cast<DurationNs>(std::min(info.min_rtt, info.smoothed_rtt));
   const size_t burst_bytes = ASPEN_BUGGIFY("net-flush-one-packet") ? 1 : burst_bytes_max(info);
   const bool keeps = std::exchange(ping_due_, false) || !was_established_ || liveness_.answer_is_late();
@@ -210,10 +176,10 @@ bool Link::flush(DatagramSocket& socket, TimeNs now) {
   unanswered_ = {};
   must_write_ = more;
   if (closed()) return false;
-  if (!liveness_.awaits_answer() && quic::path_info(quic_).bytes_in_flight > 0) liveness_.sent();
+  if (!liveness_.awaits_answer() && path_info(quic_).bytes_in_flight > 0) liveness_.sent();
   if (mtu_.needs_check()) begin_mtu_check(now);
   arm_timer(now);
-  pace(now, info);
+  pace(now);
   return more;
 }
 

@@ -6,8 +6,9 @@
 #include "core/base/bytes.h"
 #include "core/base/time.h"
 #include "core/net/address.h"
-#include "core/net/quic_compat.h"
 #include "core/rt/env.h"
+
+static_assert(NGTCP2_VERSION_NUM == 0x010b00, "this is not the header of the target aspen_ngtcp2");
 
 namespace aspen::net {
 
@@ -23,7 +24,7 @@ inline BytesView cid_view(const ngtcp2_cid& cid) {
 }
 
 inline ngtcp2_cid random_cid(rt::Env& env, size_t size = kCidBytes) {
-  ngtcp2_cid cid{};  // QuicLimits reads all bytes of a connection, and Valgrind would report the unused ones
+  ngtcp2_cid cid{};
   cid.datalen = size;
   env.random(cid.data, size);
   return cid;
@@ -34,6 +35,12 @@ inline ngtcp2_path make_path(const Address& local, const Address& remote) {
     return ngtcp2_addr{const_cast<sockaddr*>(address.data()), address.size()};
   };
   return {end(local), end(remote), nullptr};
+}
+
+inline ngtcp2_conn_info path_info(ngtcp2_conn* connection) {
+  ngtcp2_conn_info info{};
+  ngtcp2_conn_get_conn_info(connection, &info);
+  return info;
 }
 
 inline bool has_short_header(BytesView packet) {

@@ -41,8 +41,4 @@ void counted_free(void* block, void* total) {
 QuicMemory::QuicMemory()
     : allocator_{&bytes_, counted_malloc, counted_free, counted_calloc, counted_realloc} {}
 
-std::span<char> QuicMemory::block_at(void* start) {
-  return {static_cast<char*>(start), (static_cast<BlockHeader*>(start) - 1)->size};
-}
-
 }  // namespace aspen::net

@@ -7,7 +7,6 @@
 #include <ngtcp2/ngtcp2.h>
 
 #include <cstddef>
-#include <span>
 
 namespace aspen::net {
 
@@ -19,8 +18,6 @@ class QuicMemory {
 
   const ngtcp2_mem* allocator() const { return &allocator_; }
   size_t bytes() const { return bytes_; }
-  // Requires: the allocator returned `start`.
-  static std::span<char> block_at(void* start);
 
  private:
   size_t bytes_ = 0;

@@ -79,7 +79,7 @@ size_t Stateless::retry(const ngtcp2_pkt_hd& initial, const Address& from, uint8
 
 std::optional<ngtcp2_cid> Stateless::verify_retry(const ngtcp2_pkt_hd& initial, const Address& from) {
   ngtcp2_cid original;
-  BytesView token = quic::token(initial);
+  BytesView token = as_bytes(initial.token, initial.tokenlen);
   if (ngtcp2_crypto_verify_retry_token(&original, byte_data(token), token.size(), retry_secret_.data(),
                                        retry_secret_.size(), initial.version, from.data(), from.size(),
                                        &initial.dcid, kRetryTimeout, to_ngtcp2(env_.now())) != 0) {

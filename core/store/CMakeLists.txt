@@ -1,1 +1,1 @@
-aspen_module(store aspen_base RocksDB::rocksdb-shared REPEATS SmallDisk.*Erased*)
+aspen_module(store aspen_base aspen_rocksdb REPEATS SmallDisk.*Erased*)

@@ -214,5 +214,8 @@ def turns(tree: Path, seed: int) -> Iterator[Part]:
     yield Part("site", "make site", is_one_test=True)
     yield Part("benchmarks", "bench/publish --quick", ("scripts/setup --bench", *ALL), is_one_test=True)
     yield Part("fresh-debian", "scripts/fresh_debian", ("scripts/setup --packages", *ALL))
+    for place in "trixie", "conda":
+        command = f"scripts/fresh_debian --in {place} 'make demo'"
+        yield Part(f"fresh-{place}", command, ("scripts/setup --packages",), is_one_test=True)
     yield package_test("source")
     yield package_test("arm64", "make packages ARCH=arm64", "cmake --build --preset arm64 --target fixtures_test")

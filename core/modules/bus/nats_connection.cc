@@ -1,5 +1,7 @@
 #include "core/modules/bus/nats_connection.h"
 
+#ifdef ASPEN_HAS_NATS
+
 #include <nats/nats.h>
 
 #include <csignal>
@@ -230,3 +232,11 @@ Result<std::unique_ptr<NatsConnection>> NatsConnection::connect(const Url& url) 
 }
 
 }  // namespace aspen::bus
+
+#else
+
+auto aspen::bus::NatsConnection::connect(const Url& /*url*/) -> Result<std::unique_ptr<NatsConnection>> {
+  return fail(Code::UNSUPPORTED, "aspen was built without nats.c's header; install it, and build again");
+}
+
+#endif

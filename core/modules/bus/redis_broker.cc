@@ -1,12 +1,15 @@
 // Redis Streams through hiredis. Every request is one Lua script, so a batch and its producer's highest
 // sequence number are stored atomically. The event at offset N has the entry id 0-(N+1).
+#include "core/modules/bus/broker.h"
+
+#ifdef ASPEN_HAS_HIREDIS
+
 #include <fcntl.h>
 #include <hiredis/hiredis.h>
 
 #include <cstring>
 
 #include "core/base/codes.h"
-#include "core/modules/bus/broker.h"
 #include "core/modules/bus/limits.h"
 
 #define ASPEN_BUS_QUOTE(text) #text
@@ -257,3 +260,11 @@ Result<std::unique_ptr<Broker>> make_redis_broker() {
 }
 
 }  // namespace aspen::bus
+
+#else
+
+aspen::Result<std::unique_ptr<aspen::bus::Broker>> aspen::bus::make_redis_broker() {
+  return fail(Code::UNSUPPORTED, "aspen was built without hiredis's header; install it, and build again");
+}
+
+#endif

@@ -1,5 +1,7 @@
 aspen_module(discovery aspen_relay aspen_kv_service PkgConfig::sodium ${CMAKE_DL_LIBS} TEST_LINKS aspen_node
   LONG_TESTS MovesTest.AClientBringsMovedMembersTogether)
+aspen_optional_header(aspen_discovery natpmp.h)
+aspen_optional_header(aspen_discovery miniupnpc/miniupnpc.h)
 
 # The DHT plug-in. Its source ends in .cpp to stay out of the module.
 add_custom_target(aspen_plugins)

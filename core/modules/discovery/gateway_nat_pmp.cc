@@ -1,6 +1,6 @@
 #include "core/modules/discovery/gateway.h"
 
-#if __has_include(<natpmp.h>)
+#ifdef ASPEN_HAS_NATPMP
 
 #define ENABLE_STRNATPMPERR
 #include <natpmp.h>

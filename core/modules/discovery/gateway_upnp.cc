@@ -1,6 +1,6 @@
 #include "core/modules/discovery/gateway.h"
 
-#if __has_include(<miniupnpc/miniupnpc.h>)
+#ifdef ASPEN_HAS_MINIUPNPC
 
 #include <arpa/inet.h>
 #include <miniupnpc/miniupnpc.h>

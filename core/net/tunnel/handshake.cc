@@ -1,12 +1,15 @@
 #include "core/net/tunnel/handshake.h"
 
 #include <gnutls/crypto.h>
-#include <http_parser.h>
 #include <sodium.h>
-#include <strings.h>
+
+#include <boost/beast/http/empty_body.hpp>
+#include <boost/beast/http/parser.hpp>
 
 namespace aspen::net {
 namespace {
+
+namespace http = boost::beast::http;
 
 constexpr size_t kEncodedNonceBytes = 24;
 
@@ -24,45 +27,40 @@ std::string accept_value(const std::string& key) {
   return to_base64(as_bytes(digest.data(), digest.size()));
 }
 
-Result<HttpHead> parse_head(BytesView text) {
-  struct Progress {
-    HttpHead head;
-    std::string name;
-  } progress;
-  http_parser_settings settings{};
-  settings.on_header_field = [](http_parser* parser, const char* at, size_t size) {
-    for (char& letter : static_cast<Progress*>(parser->data)->name.assign(at, size))
-      letter = static_cast<char>(letter | ' ');  // lowers letters, and keeps digits and hyphens
-    return 0;
-  };
-  settings.on_header_value = [](http_parser* parser, const char* at, size_t size) {
-    auto& [head, name] = *static_cast<Progress*>(parser->data);
-    const std::string_view value(at, size);
-    head.fields[name] = value.substr(0, value.find_last_not_of(" \t") + 1);
-    return 0;
-  };
-  http_parser parser{};
-  http_parser_init(&parser, text.starts_with("HTTP/") ? HTTP_RESPONSE : HTTP_REQUEST);
-  parser.data = &progress;
-  http_parser_execute(&parser, &settings, text.data(), text.size());
-  if (const http_errno error = HTTP_PARSER_ERRNO(&parser); error != HPE_OK)
-    return fail(Code::PROTOCOL, "malformed HTTP: {}", http_errno_description(error));
-  HttpHead& head = progress.head;
-  head.status = parser.status_code;
-  head.get = head.status == 0 && parser.method == HTTP_GET;
-  head.upgrade = parser.upgrade != 0 && strcasecmp(head.field("upgrade").c_str(), "websocket") == 0;
+template <bool IsRequest>
+Result<std::optional<HttpHead>> parse_head(BytesView text) {
+  http::parser<IsRequest, http::empty_body> parser;
+  parser.header_limit(2 * kHttpHeadBytesMax);
+  parser.body_limit(UINT64_MAX);  // no body is read
+  boost::beast::error_code error;
+  parser.put(boost::asio::const_buffer(text.data(), text.size()), error);
+  if (!parser.is_header_done()) return fail(Code::PROTOCOL, "malformed HTTP: {}", error.message());
+  HttpHead head;
+  for (const auto& field : parser.get()) {
+    std::string name(field.name_string());
+    for (char& letter : name) letter = static_cast<char>(letter | ' ');  // keeps digits and hyphens
+    head.fields[name] = std::string(field.value());
+  }
+  if constexpr (IsRequest) {
+    head.get = parser.get().method() == http::verb::get;
+  } else {
+    head.status = parser.get().result_int();
+  }
+  head.upgrade = parser.upgrade() && (IsRequest || head.status == 101) &&
+                 boost::beast::iequals(head.field("upgrade"), "websocket");
   return head;
 }
 
 std::string status_text(unsigned status) {
-  constexpr unsigned kKnownMax = 511;
-  return fmt::format("{} {}", status, status <= kKnownMax ? http_status_str(http_status(status)) : "");
+  const http::status known = http::int_to_status(status);
+  return fmt::format("{} {}", status,
+                     known != http::status::unknown ? std::string(http::obsolete_reason(known)) : "");
 }
 
-UpgradeResponse last_response(unsigned status) {
+UpgradeResponse last_response(http::status status) {
   return {fmt::format(
       "HTTP/1.1 {}\r\nSec-WebSocket-Version: 13\r\nContent-Length: 0\r\nConnection: close\r\n\r\n",
-      status_text(status))};
+      status_text(static_cast<unsigned>(status)))};
 }
 
 }  // namespace
@@ -76,11 +74,14 @@ Result<std::optional<HttpHead>> HttpHeadReader::read(BytesView& input) {
   if (text_.empty() && !input.empty() && (input.front() < 'A' || input.front() > 'Z'))
     return fail(Code::PROTOCOL, "the other end does not speak plain HTTP");
   while (!input.empty()) {
-    if (text_.size() == kHttpHeadBytesMax)
+    if (text_.size() >= kHttpHeadBytesMax)
       return fail(Code::PROTOCOL, "an HTTP head is over {} bytes", kHttpHeadBytesMax);
+    if (input.front() == '\n' && !text_.ends_with('\r')) text_ += '\r';  // the parser insists on it
     text_ += input.front();
     input.remove_prefix(1);
-    if (text_.ends_with("\n\r\n") || text_.ends_with("\n\n")) return parse_head(std::exchange(text_, {}));
+    if (!text_.ends_with("\n\r\n")) continue;
+    const Bytes text = std::exchange(text_, {});
+    return text.starts_with("HTTP/") ? parse_head<false>(text) : parse_head<true>(text);
   }
   return std::nullopt;
 }
@@ -95,8 +96,9 @@ Bytes connect_request(const Url& proxy, const Url& url) {
 
 Result<> check_connected(const HttpHead& response) {
   if (response.status / 100 == 2) return {};
-  const bool asks = response.status == HTTP_STATUS_PROXY_AUTHENTICATION_REQUIRED ||
-                    response.status == HTTP_STATUS_UNAUTHORIZED;
+  const http::status status = http::int_to_status(response.status);
+  const bool asks =
+      status == http::status::proxy_authentication_required || status == http::status::unauthorized;
   return fail(Code::UNAVAILABLE, "CONNECT was answered with {}; {}", status_text(response.status),
               asks ? "put a valid user:password@ into HTTPS_PROXY"
                    : "the proxy must allow and reach this host and port");
@@ -113,20 +115,20 @@ Bytes upgrade_request(const Url& url, BytesView nonce) {
 
 Result<> check_upgraded(const HttpHead& response, BytesView nonce) {
   if (!response.upgrade) {
-    return fail(
-        Code::UNAVAILABLE, "the upgrade to WebSocket was answered with {}{}", status_text(response.status),
-        response.status == HTTP_STATUS_OK ? "; a proxy must pass on the Upgrade and Connection headers" : "");
+    return fail(Code::UNAVAILABLE, "the upgrade to WebSocket was answered with {}{}",
+                status_text(response.status),
+                response.status == 200 ? "; a proxy must pass on the Upgrade and Connection headers" : "");
   }
   if (response.field("sec-websocket-accept") == accept_value(to_base64(nonce))) return {};
   return fail(Code::UNAVAILABLE, "the upgrade to WebSocket was answered with a wrong Sec-WebSocket-Accept");
 }
 
 UpgradeResponse upgrade_response(const Result<HttpHead>& request) {
-  if (!request || request->status != 0) return last_response(HTTP_STATUS_BAD_REQUEST);
-  if (!request->upgrade) return last_response(HTTP_STATUS_OK);
+  if (!request || request->status != 0) return last_response(http::status::bad_request);
+  if (!request->upgrade) return last_response(http::status::ok);
   const std::string key = request->field("sec-websocket-key");
-  if (!request->get || key.size() != kEncodedNonceBytes) return last_response(HTTP_STATUS_BAD_REQUEST);
-  if (request->field("sec-websocket-version") != "13") return last_response(HTTP_STATUS_UPGRADE_REQUIRED);
+  if (!request->get || key.size() != kEncodedNonceBytes) return last_response(http::status::bad_request);
+  if (request->field("sec-websocket-version") != "13") return last_response(http::status::upgrade_required);
   return {fmt::format("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
                       "Sec-WebSocket-Accept: {}\r\n\r\n",
                       accept_value(key)),

@@ -1,7 +1,6 @@
 #include "core/net/tunnel/url.h"
 
 #include <arpa/inet.h>
-#include <http_parser.h>
 
 #include <algorithm>
 #include <charconv>
@@ -23,7 +22,7 @@ std::string in_lower_case(std::string text) {
   return text;
 }
 
-bool parse_number(std::string_view text, uint8_t& number, int base = 10) {
+bool parse_number(std::string_view text, std::unsigned_integral auto& number, int base = 10) {
   const auto [end, error] = std::from_chars(text.begin(), text.end(), number, base);
   return error == std::errc() && end == text.end();
 }
@@ -39,23 +38,35 @@ std::string without_escapes(std::string_view text) {
   return plain;
 }
 
+// A name, an IPv4 address, or an IPv6 address in brackets; then perhaps a port.
+bool parse_host_port(std::string_view text, Url& url) {
+  const bool is_bracketed = text.starts_with('[') && text.contains(']');
+  const size_t end = is_bracketed ? text.find(']') + 1 : std::min(text.find(':'), text.size());
+  url.host = in_lower_case(std::string(is_bracketed ? text.substr(1, end - 2) : text.substr(0, end)));
+  const std::string allowed =
+      std::string("abcdefghijklmnopqrstuvwxyz0123456789.-_") + (is_bracketed ? ":%" : "");
+  if (url.host.empty() || url.host.find_first_not_of(allowed) != std::string::npos) return false;
+  return end == text.size() ||
+         (text[end] == ':' && parse_number(text.substr(end + 1), url.port) && url.port != 0);
+}
+
+// scheme://[credentials@]host[:port][/path][?query]
 std::optional<Url> parse_any_url(std::string_view text) {
-  http_parser_url parts{};
   const bool plain =
       std::ranges::all_of(text, [](char one) { return one > ' ' && one <= '~' && one != '#'; });
-  if (!plain || text.size() > kUrlBytesMax || http_parser_parse_url(text.data(), text.size(), 0, &parts) != 0)
-    return std::nullopt;
-  const auto part = [&](http_parser_url_fields field) {
-    return std::string(text.substr(parts.field_data[field].off, parts.field_data[field].len));
-  };
-  Url url{.secure = part(UF_SCHEMA) == "wss",
-          .host = in_lower_case(part(UF_HOST)),
-          .port = parts.port,
-          .target = part(UF_PATH).empty() ? "/" : part(UF_PATH),
-          .credentials = without_escapes(part(UF_USERINFO))};
-  if (part(UF_PORT).empty()) url.port = url.secure ? 443 : 80;
-  if (!part(UF_QUERY).empty()) url.target += "?" + part(UF_QUERY);
-  return url.port != 0 ? std::optional(url) : std::nullopt;
+  if (!plain || text.size() > kUrlBytesMax || !text.contains("://")) return std::nullopt;
+  Url url;
+  url.secure = text.starts_with("wss://");
+  url.port = url.secure ? 443 : 80;
+  text.remove_prefix(text.find("://") + 3);
+  std::string_view authority = text.substr(0, text.find_first_of("/?"));
+  url.target = text.substr(authority.size());
+  if (!url.target.starts_with('/')) url.target.insert(0, "/");
+  if (const size_t at = authority.find('@'); at != std::string_view::npos) {
+    url.credentials = without_escapes(authority.substr(0, at));
+    authority.remove_prefix(at + 1);
+  }
+  return parse_host_port(authority, url) ? std::optional(url) : std::nullopt;
 }
 
 // `network` is such as "10.0.0.0/8".

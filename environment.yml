@@ -1,0 +1,28 @@
+# Builds aspen on any Linux, without root: micromamba create -f environment.yml && micromamba run -n aspen make demo
+name: aspen
+channels: [conda-forge, nodefaults]
+dependencies:
+  - c-compiler
+  - cxx-compiler
+  - cmake >=3.25
+  - ninja
+  - make
+  - patch
+  - pkg-config
+  - cli11 >=2.1
+  - fmt >=9
+  - gnutls >=3.7.5
+  - isa-l >=2.30
+  - jemalloc >=5
+  - libboost-devel >=1.74
+  - libmicrohttpd >=0.9.75
+  - libsodium >=1.0.18
+  - nlohmann_json >=3.11
+  - rocksdb >=9.10
+  - tomlplusplus >=3.3
+  # For the bindings.
+  - go-cgo
+  - nodejs >=18.18
+  - python >=3.11
+  # For the engine's tests.
+  - gmock >=1.12
