@@ -20,6 +20,18 @@ std::string shortened(BytesView key) {
   return printable_message(key.substr(0, kLostNameBytesMax));
 }
 
+// The area of a system key, and the name that follows in most areas.
+std::string object_of(BytesView key) {
+  static constexpr std::pair<char, const char*> kAreas[] = {
+#define ASPEN_AREA(id, number) {number, #id},
+#include "core/module/areas.def"
+  };
+  const auto* area = std::ranges::find(kAreas, key.front(), &std::pair<char, const char*>::first);
+  key.remove_prefix(1);
+  return fmt::format("{} '{}'", area != std::end(kAreas) ? area->second : "row",
+                     shortened(key.substr(0, key.find('\0'))));
+}
+
 class IntactState final : public raft::SnapshotSource {
  public:
   explicit IntactState(const kv::StateMachine& machine) : copy_(machine) {}
@@ -55,7 +67,14 @@ std::vector<std::string> names_of(const kv::Salvage::Lost& lost) {
   std::vector<std::string> names;
   if (lost.has_others || lost.ranges.size() + lost.keys.size() + 1 > kOmissionsListedMax)
     names.emplace_back("(keys that cannot be named)");
-  if (lost.has_system_keys) names.emplace_back("(keys of the engine's own)");
+  std::set<std::string> of_engine;
+  for (const store::KeyRange& range : lost.system_ranges) {
+    const std::string first = range.start.empty() ? "the start" : object_of(range.start);
+    const std::string last = range.end.empty() ? "the end" : object_of(range.end);
+    of_engine.insert(fmt::format("{}, {})", kEngineKeysName,
+                                 first == last ? "of " + first : "from " + first + " to " + last));
+  }
+  names.insert(names.end(), of_engine.begin(), of_engine.end());
   if (lost.has_definitions) names.emplace_back("(quotas and indexes)");
   for (const store::KeyRange& range : lost.ranges) {
     names.push_back(fmt::format("(keys from '{}' to {})", shortened(range.start),

@@ -16,6 +16,7 @@ namespace aspen::node {
 // It fails with CORRUPT if keys, or values of the system keyspace, cannot be read.
 std::unique_ptr<raft::SnapshotSource> intact_state(const kv::StateMachine& machine);
 
+inline constexpr std::string_view kEngineKeysName = "(keys of the engine's own";  // how such names begin
 // For users. A name in brackets is not a key.
 std::vector<std::string> names_of(const kv::Salvage::Lost& lost);
 

@@ -156,7 +156,7 @@ TEST_F(StateDamage, ASalvagePassesOverADamagedBlock) {
   ASSERT_EQ(lost.ranges.size(), 1U);
   EXPECT_GT(lost.ranges[0].start, key(125));
   EXPECT_LT(lost.ranges[0].end, key(175));
-  EXPECT_FALSE(lost.has_others || lost.has_system_keys);
+  EXPECT_FALSE(lost.has_others || !lost.system_ranges.empty());
 }
 
 TEST_F(StateDamage, ASalvageMakesLostRowsAgainOrNamesTheirKeys) {

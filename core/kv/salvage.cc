@@ -161,10 +161,10 @@ Result<> Salvage::erase_orphans() {
 }
 
 void Salvage::lose(Keyspace keyspace, BytesView key) {
-  if (keyspace == Keyspace::system) {
-    lost_.has_system_keys = true;
-  } else if (lost_.keys.size() < Losses::kKeysMax) {
-    lost_.keys.emplace_back(key);
+  if (keyspace == Keyspace::user) {
+    if (lost_.keys.size() < Losses::kKeysMax) lost_.keys.emplace_back(key);
+  } else if (lost_.system_ranges.size() < Losses::kKeysMax) {
+    lost_.system_ranges.push_back({Bytes(key), Bytes(key) + '\0'});
   }
 }
 
@@ -180,10 +180,9 @@ Result<> Salvage::add_holes() {
     for (const auto& [start, end] : holes_.ranges) {
       if (start >= last || end <= first) continue;
       is_explained = true;
-      lost_.has_system_keys |= keyspace == Keyspace::system;
-      if (keyspace == Keyspace::system) continue;
-      lost_.ranges.push_back({start > first ? start.substr(first.size()) : Bytes(),
-                              end < last ? end.substr(first.size()) : Bytes()});
+      (keyspace == Keyspace::system ? lost_.system_ranges : lost_.ranges)
+          .push_back({start > first ? start.substr(first.size()) : Bytes(),
+                      end < last ? end.substr(first.size()) : Bytes()});
     }
   }
   lost_.has_others = expected_digest_ && !is_explained;

@@ -14,11 +14,11 @@ namespace aspen::kv {
 class Salvage {
  public:
   struct Lost {
-    std::vector<Bytes> keys = {};              // of users
-    std::vector<store::KeyRange> ranges = {};  // in which further keys of users may be lost
-    bool has_system_keys = false;
-    bool has_others = false;       // of which nothing is known
-    bool has_definitions = false;  // of quotas or indexes
+    std::vector<Bytes> keys = {};                     // of users
+    std::vector<store::KeyRange> ranges = {};         // in which further keys of users may be lost
+    std::vector<store::KeyRange> system_ranges = {};  // likewise, of the system keyspace
+    bool has_others = false;                          // of which nothing is known
+    bool has_definitions = false;                     // of quotas or indexes
   };
 
   explicit Salvage(const StateMachine& machine) : Salvage(machine, {}, machine.applied() + 1) {}

@@ -32,6 +32,7 @@ class StoppedMember {
   virtual ~StoppedMember() = default;
 
   virtual NodeId id() const = 0;
+  virtual NodeId network() const = 0;
   // Whether it has joined as a data member, and so has no catalogs.
   virtual bool is_data_member() const = 0;
   // Of something in its directory.
@@ -55,10 +56,13 @@ class StoppedMember {
   std::function<bool()> stop;                                       // whether the check is cancelled
 };
 
-// A replica of which the member has files.
+// A replica that the member has files of, or is to hold.
 struct SavedReplica {
   std::string title;
   raft::Index applied = 0;  // a named store leaves it out
+  bool has_files = true;
+  // If its catalog lacks it: a row that lists it there, under the name in `title`.
+  std::optional<kv::Op> adoption = {};
 };
 using SavedReplicas = std::map<raft::GroupId, SavedReplica>;
 

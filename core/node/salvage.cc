@@ -1,9 +1,5 @@
 #include "core/node/salvage.h"
 
-#include <fcntl.h>
-
-#include <cstdio>
-#include <cstring>
 #include <filesystem>
 
 #include "core/backup/intact_state.h"
@@ -14,6 +10,7 @@
 #include "core/kv/stopped_state.h"
 #include "core/modules/list.h"
 #include "core/node/data_dir.h"
+#include "core/node/salvage_report.h"
 #include "core/raft/log_salvage.h"
 #include "core/rt/env.h"
 #include "core/store/rocks_process.h"
@@ -28,22 +25,6 @@ raft::LogJournalOptions new_journal_options() {
   return {.random = [] { return rt::system_env().random_u64(); }, .segment_bytes = kSalvageSegmentBytes};
 }
 
-Result<> sync_parent(const std::filesystem::path& path) {
-  ASPEN_TRY(const auto parent, journal::PosixDirectory::existing(path.parent_path()));
-  return parent->sync();
-}
-
-// `used` may be missing. Without an atomic exchange, a crash leaves the old folder beside `fresh`.
-Result<> exchange_folders(const std::string& fresh, const std::string& used) {
-  if (::renameat2(AT_FDCWD, fresh.c_str(), AT_FDCWD, used.c_str(), RENAME_EXCHANGE) != 0) {
-    const bool is_free = std::rename(used.c_str(), (fresh + ".old").c_str()) == 0 || errno == ENOENT;
-    if (!is_free || std::rename(fresh.c_str(), used.c_str()) != 0)
-      return fail(Code::IO, "cannot replace {}: {}", used, std::strerror(errno));
-  }
-  ASPEN_CHECK(sync_parent(fresh));
-  return sync_parent(used);
-}
-
 class MemberSalvage {
  public:
   explicit MemberSalvage(DataDir& dir) : dir_(dir) {}
@@ -56,9 +37,11 @@ class MemberSalvage {
     const auto& rest = logs_.groups[kStoreGroup].entries | std::views::values;
     ASPEN_TRY(module::SavedReplicas others, saved_replicas(dir_, {rest.begin(), rest.end()}));
     replicas_.merge(others);
+    ASPEN_CHECK(account_for_replicas());
     ASPEN_CHECK(salvage_named_stores());
     if (is_journal_damaged_) ASPEN_CHECK(replace_journal());
-    return VerifyReport{report(), std::nullopt};
+    ASPEN_TRY(std::string text, report_.finish());
+    return VerifyReport{std::move(text), std::nullopt};
   }
 
  private:
@@ -78,7 +61,8 @@ class MemberSalvage {
   void note_lost_end() {
     is_journal_damaged_ = true;
     if (!std::exchange(logs_.may_lack_ends, true))
-      omit({"writes", "(the last ones of any store or log)", "they may have been in the damaged journal"});
+      report_.omit(
+          {"writes", "(the last ones of any store or log)", "they may have been in the damaged journal"});
   }
 
   bool has_other_voters(const raft::Config& config) const {
@@ -110,6 +94,26 @@ class MemberSalvage {
     return config;
   }
 
+  // A start erases the files that no catalog lists. Unless the catalogs are damaged, those were deleted.
+  Result<> account_for_replicas() {
+    const bool may_lack_rows = std::ranges::any_of(report_.omitted(), [](const module::Omission& one) {
+      return one.kind == "writes" || one.name.starts_with(kEngineKeysName);
+    });
+    std::vector<kv::Command> adoptions;
+    for (const auto& [group, replica] : replicas_) {
+      if (!replica.has_files) report_.omit({"object", replica.title, "its files are missing; delete it"});
+      if (!replica.adoption || !may_lack_rows) continue;
+      adoptions.push_back({.transaction = {.then = {*replica.adoption}}, .keyspace = kv::Keyspace::system});
+      report_.omit({"name", replica.title, "it has this name because its own is lost"});
+    }
+    if (!may_lack_rows) return {};
+    for (const char* folder : {"blobs", "groups"}) ASPEN_CHECK(report_.keep(folder));
+    ASPEN_TRY(auto rows, dir_.open_state(kSalvageCacheBytes));
+    ASPEN_TRY(const auto machine, kv::StateMachine::open(std::move(rows), &module::schema().extension()));
+    if (!machine->restored() || machine->restored()->index != machine->applied()) return {};  // it has run
+    return machine->amend(adoptions);
+  }
+
   Result<> salvage_named_stores() {
     ASPEN_TRY(const std::vector<uint64_t> ids, dir_.stores());
     for (const uint64_t id : ids) {
@@ -121,7 +125,7 @@ class MemberSalvage {
       if (salvaged || salvaged.error().code != Code::CORRUPT) {
         ASPEN_CHECK(salvaged);
       } else {
-        omit({"store", title_of(group), salvaged.error().message});
+        report_.omit({"store", title_of(group), salvaged.error().message});
       }
     }
     return {};
@@ -148,11 +152,11 @@ class MemberSalvage {
     const std::string used = dir_.path() + "/" + folder;
     ASPEN_TRY(const bool is_whole, is_intact(used, log));
     if (is_whole) return {};
-    ASPEN_TRY(const std::string fresh, make_folder(folder));
+    ASPEN_TRY(const std::string fresh, report_.make_folder(folder));
     if (group == kStoreGroup) ASPEN_CHECK(dir_.claim(fresh));
     ASPEN_CHECK(make_state(group, used, fresh, range));
     log.entries.clear();
-    return put_in_place(fresh, used);
+    return report_.put_in_place(folder);
   }
 
   Result<> make_state(raft::GroupId group, const std::string& used, const std::string& fresh,
@@ -168,7 +172,7 @@ class MemberSalvage {
     ASPEN_TRY(const kv::Salvage::Lost lost, state.copy(std::move(rows), holes));
     for (const std::string& name : names_of(lost)) {
       const char* const fate = name.starts_with('(') ? "may be missing or out of date in" : "it is lost from";
-      omit({"key", name, fmt::format("{} {}", fate, title_of(group))});
+      report_.omit({"key", name, fmt::format("{} {}", fate, title_of(group))});
     }
     omit_gaps(group, state.machine().applied());
     ASPEN_CHECK(state.replay(log.entries));
@@ -187,19 +191,19 @@ class MemberSalvage {
   }
 
   Result<> replace_journal() {
-    ASPEN_TRY(const std::string fresh, make_folder("journal"));
+    ASPEN_TRY(const std::string fresh, report_.make_folder("journal"));
     ASPEN_CHECK(dir_.claim(fresh));
     ASPEN_TRY(const auto folder, journal::PosixDirectory::at(fresh));
     ASPEN_TRY(auto journal, raft::LogJournal::open(*folder, new_journal_options()));
-    for (const raft::GroupId group : replicas_ | std::views::keys) {
-      if (!is_named_store_group(group)) logs_.groups.try_emplace(group);
+    for (const auto& [group, replica] : replicas_) {
+      if (replica.has_files && !is_named_store_group(group)) logs_.groups.try_emplace(group);
     }
     for (auto& [group, log] : logs_.groups) {
       if (!continues_state(group, log)) continue;
       ASPEN_CHECK(log.write(*journal, group));
     }
     journal.reset();
-    return put_in_place(fresh, dir_.path() + "/journal");
+    return report_.put_in_place("journal");
   }
 
   // Mends the log where that is needed. False: the replica is better made again, or is gone.
@@ -221,49 +225,17 @@ class MemberSalvage {
 
   void omit_gaps(raft::GroupId group, raft::Index applied) {
     for (const auto& [first, last] : logs_.groups[group].gaps_after(applied))
-      omit({"writes", fmt::format("(revisions {} to {})", first, last),
-            "they are lost from " + title_of(group)});
-  }
-
-  void omit(const module::Omission& one) {
-    omitted_.push_back({{"kind", one.kind}, {"name", one.name}, {"reason", one.reason}});
-  }
-
-  std::string report() const {
-    const nlohmann::ordered_json all{{"path", dir_.path()},
-                                     {"set_aside", has_replaced_ ? nlohmann::ordered_json(aside_) : nullptr},
-                                     {"omitted", omitted_}};
-    return all.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
-  }
-
-  Result<std::string> make_folder(const std::string& name) const {
-    const std::string path = aside_ + "/" + name;
-    std::error_code error;
-    std::filesystem::create_directories(path, error);
-    if (!error) std::filesystem::permissions(path, std::filesystem::perms::owner_all, error);
-    if (error) return fail(Code::IO, "cannot create {}: {}", path, error.message());
-    return path;
-  }
-
-  // The report is saved first, because a second salvage no longer sees these losses.
-  Result<> put_in_place(const std::string& fresh, const std::string& used) {
-    has_replaced_ = true;
-    ASPEN_TRY(const auto folder, journal::PosixDirectory::existing(aside_));
-    (void)folder->remove("report.json");
-    ASPEN_TRY(const auto file, folder->create("report.json"));
-    ASPEN_CHECK(file->write_synced(0, report()));
-    return exchange_folders(fresh, used);
+      report_.omit({"writes", fmt::format("(revisions {} to {})", first, last),
+                    "they are lost from " + title_of(group)});
   }
 
   DataDir& dir_;
   const NodeId self_ = crypto::KeyPair::from_seed(dir_.node()->node_seed).id();
   const WallNs now_ = rt::system_env().wall_now();
-  const std::string aside_ = fmt::format("{}/damaged/{}", dir_.path(), now_ / kMillisecond);
+  SalvageReport report_{dir_.path(), now_};
   raft::SalvagedLogs logs_;
   module::SavedReplicas replicas_;
   bool is_journal_damaged_ = false;
-  bool has_replaced_ = false;
-  nlohmann::ordered_json omitted_ = nlohmann::ordered_json::array();
 };
 
 }  // namespace

@@ -170,6 +170,7 @@ class VerifiedMember final : public module::StoppedMember {
   }
 
   NodeId id() const override { return id_; }
+  NodeId network() const override { return dir_.node()->network; }
   bool is_data_member() const override { return dir_.node()->data_only && dir_.node()->has_log; }
   std::string path(const std::string& name) const override { return dir_.path() + "/" + name; }
   const module::LogSpans& logs() const override { return logs_; }

@@ -39,7 +39,11 @@ Result<int> salvage_member(const Common& common, const SalvageArguments& argumen
   if (status != ASPEN_OK) return std::unexpected(refused(status));
   const Op op(raw);
   aspen_op_wait(raw, -1);
-  if (aspen_op_status(raw) != ASPEN_OK) return std::unexpected(failure_of(raw, Kind::READ));
+  if (aspen_op_status(raw) != ASPEN_OK) {
+    auto failure = failure_of(raw, Kind::READ);
+    if (aspen_op_status(raw) == ASPEN_CORRUPT) failure.hint = "this cannot be salvaged; restore a backup";
+    return std::unexpected(std::move(failure));
+  }
   const Json report = Json::parse(aspen_op_text(raw));
   common.format == Format::JSON ? print_json(report) : print_salvage(report);
   return kExitOk;

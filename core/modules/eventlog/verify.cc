@@ -23,22 +23,41 @@ class LogVerifier final : public module::Verifier {
   }
 
   Result<> list(module::StoppedMember& member, module::SavedReplicas& replicas) override {
+    ASPEN_CHECK(read_titles(member));
+    for (const uint64_t id : placed_)
+      replicas[kFirstLogGroup + id] = {.title = titles_.at(id), .has_files = false};
     ASPEN_TRY(folder_, member.folder(kFolder));
     if (folder_ == nullptr) return {};
     ASPEN_TRY(files_, Files::list(*folder_));
-    ASPEN_CHECK(read_titles(member));
-    for (const auto& [id, title] : titles_) {
-      ASPEN_TRY(const Files::Checkpoint found, Files::open(folder_, id, files_[id])->read_checkpoint());
-      if (found.state) replicas[kFirstLogGroup + id] = {title, found.state->applied};
+    for (const auto& [id, names] : files_) {
+      ASPEN_TRY(const Files::Checkpoint found, Files::open(folder_, id, names)->read_checkpoint());
+      if (!found.state) continue;
+      const std::string name = fmt::format("salvaged-{:x}", id);
+      module::SavedReplica& replica = replicas[kFirstLogGroup + id];
+      replica = {titles_.contains(id) ? titles_.at(id) : module::object_title("log", name),
+                 found.state->applied};
+      if (titles_.contains(id)) continue;
+      const Entry entry{.name = name,
+                        .geometry = found.state->geometry,
+                        .network = member.network(),
+                        .founders = raft::encode(raft::Config()),
+                        .first_settings = found.state->settings,
+                        .settings = found.state->settings,
+                        .nodes = {member.id()}};
+      replica.adoption = {.key = module::system_key(module::Area::event_log, name),
+                          .value = codec::encode(entry)};
     }
     return {};
   }
 
  private:
   Result<> read_titles(const module::StoppedMember& member) {
-    return member.for_each_row(module::Area::event_log, [this](BytesView value) {
-      if (const auto entry = codec::decode<Entry>(value, "catalog entry of a log"))
-        titles_[entry->id()] = module::object_title("log", entry->name);
+    return member.for_each_row(module::Area::event_log, [&](BytesView value) {
+      const auto entry = codec::decode<Entry>(value, "catalog entry of a log");
+      if (!entry) return;
+      titles_[entry->id()] = module::object_title("log", entry->name);
+      if (entry->places_on(member.id()) && entry->settings.durability != Durability::memory)
+        placed_.push_back(entry->id());
     });
   }
 
@@ -71,6 +90,7 @@ class LogVerifier final : public module::Verifier {
   std::shared_ptr<journal::Directory> folder_;  // null if there are no files
   Files::Names files_;
   std::map<uint64_t, std::string> titles_;
+  std::vector<uint64_t> placed_;  // on this member's disk
 };
 
 }  // namespace
