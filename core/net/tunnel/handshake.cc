@@ -5,6 +5,7 @@
 
 #include <boost/beast/http/empty_body.hpp>
 #include <boost/beast/http/parser.hpp>
+#include <sstream>
 
 namespace aspen::net {
 namespace {
@@ -27,20 +28,38 @@ std::string accept_value(const std::string& key) {
   return to_base64(as_bytes(digest.data(), digest.size()));
 }
 
+// Proxies and health checks send sloppy heads, which the parser refuses. So it gets a regular first line, and
+// only the fields that a handshake reads.
+Bytes relevant_part(const Bytes& text) {
+  std::istringstream lines(text);
+  std::string line;
+  std::string first;
+  std::string second;
+  std::getline(lines, line);
+  std::istringstream(line) >> first >> second;
+  Bytes part = first.starts_with("HTTP/") ? fmt::format("HTTP/1.1 {} \r\n", second)
+                                          : fmt::format("{} {} HTTP/1.1\r\n", first, second);
+  for (bool is_read = false; std::getline(lines, line);) {
+    if (!line.starts_with(' ') && !line.starts_with('\t')) {  // else it continues the field
+      const std::string name = in_lower_case(line.substr(0, line.find_first_of(": \t")));
+      is_read = name == "upgrade" || name.starts_with("sec-websocket-") ||
+                (name == "connection" && !in_lower_case(line).contains(';'));
+    }
+    if (is_read) part += line + '\n';
+  }
+  return part + "\r\n";
+}
+
 template <bool IsRequest>
 Result<std::optional<HttpHead>> parse_head(BytesView text) {
   http::parser<IsRequest, http::empty_body> parser;
   parser.header_limit(2 * kHttpHeadBytesMax);
-  parser.body_limit(UINT64_MAX);  // no body is read
   boost::beast::error_code error;
   parser.put(boost::asio::const_buffer(text.data(), text.size()), error);
   if (!parser.is_header_done()) return fail(Code::PROTOCOL, "malformed HTTP: {}", error.message());
   HttpHead head;
-  for (const auto& field : parser.get()) {
-    std::string name(field.name_string());
-    for (char& letter : name) letter = static_cast<char>(letter | ' ');  // keeps digits and hyphens
-    head.fields[name] = std::string(field.value());
-  }
+  for (const auto& field : parser.get())
+    head.fields[in_lower_case(std::string(field.name_string()))] = std::string(field.value());
   if constexpr (IsRequest) {
     head.get = parser.get().method() == http::verb::get;
   } else {
@@ -80,7 +99,7 @@ Result<std::optional<HttpHead>> HttpHeadReader::read(BytesView& input) {
     text_ += input.front();
     input.remove_prefix(1);
     if (!text_.ends_with("\n\r\n")) continue;
-    const Bytes text = std::exchange(text_, {});
+    const Bytes text = relevant_part(std::exchange(text_, {}));
     return text.starts_with("HTTP/") ? parse_head<false>(text) : parse_head<true>(text);
   }
   return std::nullopt;

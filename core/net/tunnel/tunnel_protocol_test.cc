@@ -78,6 +78,9 @@ TEST(TunnelProtocol, AnswersOtherRequestsAndEnds) {
   const Bytes upgrade = "GET / HTTP/1.1\r\nConnection: keep-alive, Upgrade\r\nUpgrade: WebSocket\r\n";
   const std::map<Bytes, std::string> statuses = {
       {"GET /health HTTP/1.0\n\n", "200"},
+      {"GET /\r\n\r\n", "200"},
+      {"GET  /  HTTP/2.0\r\nX : a\r\nConnection: keep-alive;x=1\r\nY: 1\r\n " + Bytes(5000, 'y') + "\r\n\r\n",
+       "200"},
       {"\x16\x03\x01", "400"},
       {"GET\r\n\r\n", "400"},
       {"HTTP/1.1 200 OK\r\n\r\n", "400"},
@@ -112,6 +115,16 @@ TEST(TunnelProtocol, GivesThePasswordOnlyToTheProxy) {
   dialer.secured();
   EXPECT_THAT(dialer.output, testing::StartsWith("GET / HTTP/1.1\r\nHost: host\r\n"));
   EXPECT_FALSE(dialer.output.contains("Basic"));
+}
+
+TEST(TunnelProtocol, TakesASloppyReplyOfAProxy) {
+  const Url url = *parse_tunnel_url("wss://host");
+  for (const char* reply : {"HTTP/1.1 200\r\n\r\n", "HTTP/1.0 200\n\n", "HTTP/2.0  200 OK\r\nVia : x\r\n\r\n",
+                            "HTTP/1.1 200 OK\r\nProxy-Connection: Keep Alive\r\nContent-Length: 5\r\n\r\n"}) {
+    TunnelProtocol dialer(rt::system_env(), url, *ProxySettings{"proxy:3128", ""}.proxy_for(url));
+    EXPECT_TRUE(dialer.receive(reply, nullptr)) << reply;
+    EXPECT_EQ(dialer.phase(), TunnelProtocol::Phase::tls) << reply;
+  }
 }
 
 TEST(TunnelUrl, IsRefusedUnlessItIsPlain) {

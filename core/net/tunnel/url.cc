@@ -15,13 +15,6 @@ namespace {
 
 constexpr size_t kUrlBytesMax = 4096;
 
-std::string in_lower_case(std::string text) {
-  for (char& letter : text) {
-    if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
-  }
-  return text;
-}
-
 bool parse_number(std::string_view text, std::unsigned_integral auto& number, int base = 10) {
   const auto [end, error] = std::from_chars(text.begin(), text.end(), number, base);
   return error == std::errc() && end == text.end();
@@ -103,6 +96,13 @@ std::string first_variable(std::initializer_list<const char*> names) {
 }
 
 }  // namespace
+
+std::string in_lower_case(std::string text) {
+  for (char& letter : text) {
+    if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
+  }
+  return text;
+}
 
 std::string Url::host_port() const {
   return host.contains(':') ? fmt::format("[{}]:{}", host, port) : fmt::format("{}:{}", host, port);

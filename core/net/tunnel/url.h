@@ -8,6 +8,9 @@
 
 namespace aspen::net {
 
+// Of ASCII letters.
+std::string in_lower_case(std::string text);
+
 struct Url {
   bool secure = false;
   std::string host;  // without brackets
