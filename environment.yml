@@ -2,8 +2,9 @@
 name: aspen
 channels: [conda-forge, nodefaults]
 dependencies:
-  - c-compiler
-  - cxx-compiler
+  - binutils
+  - gcc >=13
+  - gxx >=13
   - cmake >=3.25
   - ninja
   - make
@@ -21,8 +22,9 @@ dependencies:
   - rocksdb >=9.10
   - tomlplusplus >=3.3
   # For the bindings.
-  - go-cgo
+  - go >=1.19
   - nodejs >=18.18
   - python >=3.11
   # For the engine's tests.
   - gmock >=1.12
+variables: {CC: gcc, CXX: g++}  # not the system's compiler, which has another libstdc++

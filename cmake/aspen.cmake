@@ -20,7 +20,11 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   # Designated initializers name what differs from a struct's defaults.
   target_compile_options(aspen_options INTERFACE $<$<COMPILE_LANGUAGE:CXX>:-Wno-missing-designated-field-initializers>)
 else()
-  target_compile_options(aspen_options INTERFACE -Wno-missing-field-initializers)
+  # GCC takes the sources of a unity batch for headers.
+  target_compile_options(aspen_options INTERFACE -Wno-missing-field-initializers $<$<COMPILE_LANGUAGE:CXX>:-Wno-subobject-linkage>)
+endif()
+if(fmt_VERSION VERSION_GREATER_EQUAL 12)  # it deprecates the only way in which fmt 9 reads a checked format string
+  target_compile_definitions(aspen_options INTERFACE FMT_DEPRECATED=)
 endif()
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(aarch64|arm64)$")
   # Members must compute the same results as those on x86-64, where char is signed and a * b + c is rounded twice.

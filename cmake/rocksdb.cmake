@@ -3,13 +3,12 @@
 option(ASPEN_OWN_ROCKSDB "compile RocksDB instead of using the system's, as the packages do" OFF)
 add_library(aspen_rocksdb INTERFACE)
 if(NOT ASPEN_OWN_ROCKSDB)
-  find_package(RocksDB QUIET)  # its version file refuses every other major version
-  if(NOT RocksDB_FOUND OR RocksDB_VERSION VERSION_LESS 7.8
-      OR (RocksDB_VERSION VERSION_GREATER_EQUAL 8 AND RocksDB_VERSION VERSION_LESS 8.7))
-    message(FATAL_ERROR "aspen: RocksDB must be 7.8, or 8.7 or newer; found '${RocksDB_VERSION}'. "
-      "Install it, or pass -DASPEN_OWN_ROCKSDB=ON to compile it.")
+  # Its CMake package would also need the headers of its compression libraries.
+  pkg_check_modules(rocksdb QUIET IMPORTED_TARGET rocksdb>=7.8)
+  if(NOT rocksdb_FOUND OR (rocksdb_VERSION VERSION_GREATER_EQUAL 8 AND rocksdb_VERSION VERSION_LESS 8.7))
+    message(FATAL_ERROR "aspen: RocksDB must be 7.8, or 8.7 or newer. Install it, or pass -DASPEN_OWN_ROCKSDB=ON.")
   endif()
-  target_link_libraries(aspen_rocksdb INTERFACE RocksDB::rocksdb-shared)
+  target_link_libraries(aspen_rocksdb INTERFACE PkgConfig::rocksdb)
   return()
 endif()
 

@@ -11,8 +11,8 @@ ROOT = Path(__file__).resolve().parent.parent
 PLATFORM = os.environ.get("ASPEN_PLATFORM", "")  # "manylinux", "arm64", or empty for this machine's own libraries
 CROSS = "arm64" if PLATFORM == "arm64" else ""
 MANYLINUX = PLATFORM == "manylinux"
-RELEASE = ROOT / "build" / PLATFORM / "release"
-WORK = ROOT / "build" / PLATFORM / "packages"
+RELEASE = ROOT / "build" / (PLATFORM or "system") / "release"
+WORK = RELEASE.parent / "packages"
 SYSROOT = ROOT / "build" / PLATFORM / "sysroot" if PLATFORM else Path("/")  # has the libraries that are bundled
 OUT = WORK / "dist"  # copied to dist/ once every package is complete
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]

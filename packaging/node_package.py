@@ -4,6 +4,7 @@ import json
 import shutil
 from pathlib import Path
 
+import sbom
 import simulation_package
 from bundle import Bundle
 from common import CROSS, ROOT, SONAME, VERSION, run, write_tarball
@@ -27,10 +28,11 @@ def write(bundle: Bundle, work: Path) -> None:
     shutil.move(binding / "README.md", tree)
     shutil.copy(ROOT / "LICENSE", tree)
     bundle.copy_binaries(binding / "build" / SONAME, binding / "build/aspen", binding / "build/libraries")
-    bundle.copy_licences(tree / "licenses")
 
     manifest = json.loads((ROOT / "package.json").read_text())
-    for name in manifest["dependencies"]:  # headers, compiled into the addon
+    headers = {name: json.loads((modules / name / "package.json").read_text()) for name in manifest["dependencies"]}
+    bundle.copy_licences(tree / "licenses", *(sbom.component("npm", name, headers[name]["version"]) for name in headers))
+    for name in headers:  # they are compiled into the addon
         shutil.copy(next((modules / name).glob("LICENSE*")), tree / "licenses" / name)
     for key in ("files", "scripts", "dependencies", "devDependencies"):
         del manifest[key]

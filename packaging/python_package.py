@@ -10,6 +10,7 @@ import zipfile
 from importlib import metadata
 from pathlib import Path
 
+import sbom
 import simulation_package
 from bundle import Bundle
 from common import CROSS, MANYLINUX, OUT, PLATFORM, ROOT, SYSROOT, SYSROOT_CXX, VERSION, run
@@ -77,7 +78,7 @@ def write_wheel(pythons: list[str], work: Path) -> Bundle:
         add_extension(tree, build(python, work / f"built{number}", without_engine))
     bundle = Bundle(tree)
     licences = tree / f"aspen-{VERSION}.dist-info/licenses"
-    bundle.copy_licences(licences)
+    bundle.copy_licences(licences, sbom.component("pypi", "pybind11", metadata.version("pybind11")))
     pybind11 = next(file for file in metadata.files("pybind11") or [] if file.name == "LICENSE")
     (licences / "pybind11").write_text(pybind11.read_text())
     packed = Path(shutil.copytree(tree, work / "packed"))  # the bundle keeps the whole tree

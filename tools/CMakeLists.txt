@@ -1,7 +1,14 @@
 # The `aspen` command: one file per command in commands/, over aspen.h only. support/ has what they share.
 
 find_package(CLI11 2.1 REQUIRED)
-pkg_check_modules(operator_libraries REQUIRED IMPORTED_TARGET libmicrohttpd>=0.9.75 tomlplusplus>=3.3)
+pkg_check_modules(toml QUIET tomlplusplus>=3.3)
+if(toml_FOUND)
+  set(toml tomlplusplus)
+else()  # where only its headers are packaged, they come without a file for pkg-config
+  find_package(tomlplusplus 3.3 REQUIRED)
+  link_libraries(tomlplusplus::tomlplusplus)
+endif()
+pkg_check_modules(operator_libraries REQUIRED IMPORTED_TARGET libmicrohttpd>=0.9.75 ${toml})
 
 file(GLOB sources CONFIGURE_DEPENDS commands/*.cc support/*.cc)
 file(GLOB tests CONFIGURE_DEPENDS tests/*_test.cc)

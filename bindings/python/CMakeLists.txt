@@ -5,9 +5,13 @@
 # cache or an environment variable).
 cmake_minimum_required(VERSION 3.25)
 
-# $CXX cannot tell a wish from a default here: the build backend sets it to the compiler of the Python it runs in. So
-# it counts only if it can build the engine. Another compiler: -C cmake.define.CMAKE_CXX_COMPILER=...
+# The build backend sets an unset $CXX to the compiler of its Python, so that value is no choice of the user's.
 if(NOT DEFINED CMAKE_CXX_COMPILER)
+  execute_process(COMMAND ${Python_EXECUTABLE} -c "import sysconfig; print(sysconfig.get_config_var('CXX'), end='')"
+    OUTPUT_VARIABLE default_cxx ERROR_QUIET)
+  if("$ENV{CXX}" STREQUAL "${default_cxx}")
+    unset(ENV{CXX})
+  endif()
   execute_process(COMMAND sh -c [[sh "$0" || CXX= sh "$0"]] ${CMAKE_CURRENT_SOURCE_DIR}/../../cmake/find-compiler
     OUTPUT_VARIABLE found ERROR_QUIET)
   if(found MATCHES "^[^ \n]+")

@@ -611,9 +611,9 @@ rt::Task<Result<LeaseList>> Router::leases(rt::Cx& cx, LeaseListRequest request)
   co_return decode_lease_list(reply);
 }
 
-template <typename Reply>
-rt::Task<Result<Reply>> Router::in_session(rt::Cx& cx, kv::Command command,
-                                           Result<Reply> (*decode)(BytesView)) {
+template <typename Decoded>
+rt::Task<Result<Decoded>> Router::in_session(rt::Cx& cx, kv::Command command,
+                                             Result<Decoded> (*decode)(BytesView)) {
   // The leader refuses a step that cannot be decoded.
   const uint32_t version = coord::version_with_steps(schema_, command).value_or(kv::kClusterVersionSteps);
   bool maybe_applied = false;
@@ -635,7 +635,7 @@ rt::Task<Result<Reply>> Router::in_session(rt::Cx& cx, kv::Command command,
                     .keyspace = command.keyspace,
                     .version = version};
     const Result<Bytes> reply = co_await route(cx, std::move(request), maybe_applied, &*write);
-    Result<Reply> decoded = reply ? decode(*reply) : Result<Reply>(failure(reply.error()));
+    Result<Decoded> decoded = reply ? decode(*reply) : Result<Decoded>(failure(reply.error()));
     if (decoded) {
       write->note_reply(reply->size());
       co_return decoded;

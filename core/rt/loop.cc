@@ -17,6 +17,7 @@ namespace aspen::rt {
 namespace {
 
 constexpr int kEventsMax = 64;
+constexpr long kEpollPwait2 = 441;  // on every architecture; glibc has the function only from 2.35 on
 
 // Descriptors run out only when the process as a whole is misconfigured; nothing can be opened then.
 int check_fd(int fd, const char* what) {
@@ -29,7 +30,8 @@ int wait_for_events(int epoll_fd, epoll_event* events, DurationNs duration) {
   const timespec timeout{duration / kSecond, duration % kSecond};
   static thread_local bool refused = false;  // Valgrind prints a warning for each refused call
   if (!refused) {
-    const int n = epoll_pwait2(epoll_fd, events, kEventsMax, &timeout, nullptr);
+    const auto n =
+        static_cast<int>(syscall(kEpollPwait2, epoll_fd, events, kEventsMax, &timeout, nullptr, 0));
     if (n >= 0 || (errno != ENOSYS && errno != EPERM)) return n;
     refused = true;
   }

@@ -11,7 +11,7 @@ endif()
 set(packages ${ASPEN_ROOT}/build/console)
 if(NOT EXISTS ${packages}/installed)
   set(packages ${CMAKE_CURRENT_BINARY_DIR}/packages)
-  if(ASPEN_NPM)
+  if(ASPEN_NPM AND NOT EXISTS ${ASPEN_ROOT}/scripts/setup)
     execute_process(COMMAND ${CMAKE_COMMAND} -E env CONSOLE_PACKAGES=${packages} npm_config_fetch_retries=0
       sh ${CMAKE_CURRENT_SOURCE_DIR}/setup TIMEOUT 180)
   endif()

@@ -2,7 +2,6 @@
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -20,11 +19,6 @@ pid_t gettid(void) {
 
 ssize_t getdents64(int fd, void* entries, size_t size) {
   return syscall(__NR_getdents64, fd, entries, size);
-}
-
-int epoll_pwait2(int fd, struct epoll_event* events, int count, const struct timespec* timeout,
-                 const sigset_t* mask) {
-  return (int)syscall(__NR_epoll_pwait2, fd, events, count, timeout, mask, _NSIG / 8);
 }
 
 static __typeof__(pthread_cond_clockwait)* system_clockwait;

@@ -8,10 +8,8 @@
 #include <sys/types.h>
 
 __BEGIN_DECLS
-struct epoll_event;
 pid_t gettid(void) __THROW;
 ssize_t getdents64(int, void*, size_t) __THROW;
-int epoll_pwait2(int, struct epoll_event*, int, const struct timespec*, const __sigset_t*);
 int pthread_cond_clockwait(pthread_cond_t*, pthread_mutex_t*, clockid_t, const struct timespec*);
 __END_DECLS
 #endif

@@ -36,7 +36,7 @@ def test_missing_libraries_are_named(on_host, install):
         export PKG_CONFIG_LIBDIR=/nonexistent PKG_CONFIG_PATH=
         if {install} "$REPOSITORY" &>output; then exit 1; fi
         cat output
-        grep 'sudo apt-get install .*libngtcp2-dev libsodium-dev' output
+        grep 'sudo apt-get install .*libgnutls28-dev.* libsodium-dev' output
     """)
 
 

@@ -49,5 +49,5 @@ self_contained() {
 }
 
 licensed() {
-  ls "$1"/{README,LICENSE,librocksdb*,libgnutls*,libngtcp2*,libjemalloc*,console-page,docs-crates,common-licenses/LGPL-2.1}
+  ls "$1"/{README,LICENSE,aspen.cdx.json,rocksdb/LICENSE.Apache,ngtcp2/COPYING,libgnutls*,libjemalloc*,console-page,docs-crates,common-licenses/LGPL-2.1}
 }
