@@ -15,6 +15,14 @@ Result<Bytes> readable_blocks(const File& file) {
   return bytes;
 }
 
+// The effect of a lost salt is taken from the first frame, which may be damaged too.
+bool fits_a_later_frame(BytesView segment, FramePlace place) {
+  while ((place.offset += kFrameAlign) < segment.size()) {
+    if (decode_frame_header(segment.substr(place.offset), place)) return true;
+  }
+  return false;
+}
+
 class FrameSearch {
  public:
   using Take = std::function<Result<>(uint64_t sequence, const Record& record)>;
@@ -26,7 +34,10 @@ class FrameSearch {
     if (!header && header.error().code != Code::CORRUPT) return std::unexpected(header.error());
     FramePlace place{.salt = header ? header->salt : 0, .offset = kSegmentHeaderBytes};
     if (segment.size() < place.offset + kFrameHeaderBytes) return {};
-    if (!header) place.salt_effect = salt_effect(segment.substr(place.offset), place.offset);
+    if (!header) {
+      place.salt_effect = salt_effect(segment.substr(place.offset), place.offset);
+      if (!fits_a_later_frame(segment, place)) return {};
+    }
     while (place.offset < segment.size()) {
       ASPEN_TRY(const size_t bytes, take_frame(segment.substr(place.offset), place));
       place.offset += bytes;

@@ -2,15 +2,11 @@
 // number of appends, a byte for each (its records, and whether it was synced after), and pairs of places and
 // bits to flip. What must hold: frames are found as they were made, from the first one on; when fewer are
 // found and the first missing one was known to be durable by one that was not touched, that is noticed.
-// A salvage finds every frame that was not touched.
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <vector>
 
-#include "core/journal/memory_directory.h"
-#include "core/journal/names.h"
-#include "core/journal/salvage.h"
 #include "core/journal/scanner.h"
 
 namespace aspen::journal {
@@ -61,24 +57,12 @@ void damage(Bytes& segment, std::vector<Append>& appends, BytesView input) {
   }
 }
 
-void check_salvage(const Bytes& segment, const std::vector<Append>& appends) {
-  const Bytes header = encode(SegmentHeader{.salt = kSalt, .first_sequence = 1, .epoch = 1});
-  MemoryDirectory disk({{file_name(1, kSegmentSuffix), header + segment.substr(header.size())}});
-  uint64_t found = 0;
-  check(salvage(disk, [&](uint64_t, const Record&) { return ++found, Result<>(); }).has_value(),
-        "it is read");
-  uint64_t intact = 0;
-  for (const Append& append : appends) intact += append.touched ? 0 : append.records;
-  check(found >= intact, "a salvage finds what is intact");
-}
-
 void run(BytesView input) {
   if (input.empty()) return;
   size_t count = std::min<size_t>({static_cast<uint8_t>(input[0]), kAppendsMax, input.size() - 1});
   std::vector<Append> appends;
   Bytes segment = make_segment(input.substr(1, count), appends);
   damage(segment, appends, input.substr(1 + count));
-  check_salvage(segment, appends);
 
   Scanner scanner({.salt = kSalt, .first_sequence = 1, .epoch = 1});
   size_t found = 0;

@@ -194,7 +194,8 @@ rt::Task<Result<>> ObjectSweeper::run(rt::Cx& cx) {
   for (DurationNs pause = kPassPauseMin;;) {
     ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.after(pause - kPassPauseMin), kPassPauseMin)));
     Pass pass;
-    const bool done = *keeper_.live_members().begin() != parts_.self() || co_await sweep(cx, pass);
+    bool done = true;
+    if (*keeper_.live_members().begin() == parts_.self()) done = (co_await sweep(cx, pass)).has_value();
     if (done) troubles_ = std::move(pass.troubles);
     const int64_t parts = done && pass.failures.empty() ? pass.parts : 0;
     pause = std::clamp(parts * kPassPausePerPart, kPassPauseMin, kPassPauseMax);

@@ -2,6 +2,7 @@
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/module/peer_table.h"
+#include "core/module/tasks.h"
 #include "core/modules/eventlog/host.h"
 
 namespace aspen::eventlog {

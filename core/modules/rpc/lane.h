@@ -6,6 +6,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/module/peer_table.h"
 #include "core/modules/rpc/alarm.h"
 #include "core/modules/rpc/caller.h"
 #include "core/modules/rpc/frame_stream.h"
