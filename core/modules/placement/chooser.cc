@@ -1,5 +1,7 @@
 #include "core/modules/placement/chooser.h"
 
+#include <ranges>
+
 #include "core/kv_service/replica.h"
 #include "core/module/peer_table.h"
 

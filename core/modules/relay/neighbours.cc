@@ -1,5 +1,7 @@
 #include "core/modules/relay/neighbours.h"
 
+#include <ranges>
+
 #include "core/module/module.h"
 #include "core/modules/relay/classify.h"
 

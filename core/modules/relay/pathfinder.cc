@@ -1,5 +1,7 @@
 #include "core/modules/relay/pathfinder.h"
 
+#include <ranges>
+
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/net/liveness.h"

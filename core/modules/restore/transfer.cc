@@ -32,7 +32,8 @@ class Transfer {
  private:
   rt::Task<Result<>> open(rt::Cx& cx) {
     std::map<std::pair<uint64_t, uint64_t>, NodeId> by_space;
-    for (const auto& [node, bytes] : co_await free_space(cx, context_))
+    const auto spaces = co_await free_space(cx, context_);  // in the loop's head, it crashes GCC 16
+    for (const auto& [node, bytes] : spaces)
       by_space[{bytes / kSpaceGrainBytes, cx.env().random_u64()}] = node;
     net::Connection* connection = by_space.empty() ? nullptr : context_.peers.find(by_space.rbegin()->second);
     if (connection == nullptr) co_return fail(Code::UNAVAILABLE, "no member answers");
