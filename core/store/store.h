@@ -56,7 +56,10 @@ class Batch {
   void put(BytesView key, BytesView value) { add(Row::make(key, value)); }
   void erase(BytesView key) { add(Row::make_erased(key)); }
   // The same, as the row says.
-  void add(RowPtr row) { add(row->erased() ? Change::Kind::erase : Change::Kind::put, std::move(row)); }
+  void add(RowPtr row) {
+    const Change::Kind kind = row->erased() ? Change::Kind::erase : Change::Kind::put;
+    add(kind, std::move(row));
+  }
   // Every key in [start, end); an empty `end` means no upper end.
   void erase_range(BytesView start, BytesView end) { add(Change::Kind::erase_range, Row::make(start, end)); }
 
