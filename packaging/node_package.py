@@ -31,7 +31,8 @@ def write(bundle: Bundle, work: Path) -> None:
 
     manifest = json.loads((ROOT / "package.json").read_text())
     headers = {name: json.loads((modules / name / "package.json").read_text()) for name in manifest["dependencies"]}
-    bundle.copy_licences(tree / "licenses", *(sbom.component("npm", name, headers[name]["version"]) for name in headers))
+    components = [sbom.component("npm", name, header["version"]) for name, header in headers.items()]
+    bundle.copy_licences(tree / "licenses", *components)
     for name in headers:  # they are compiled into the addon
         shutil.copy(next((modules / name).glob("LICENSE*")), tree / "licenses" / name)
     for key in ("files", "scripts", "dependencies", "devDependencies"):

@@ -49,7 +49,7 @@ void SalvageReport::omit(module::Omission one) {
 }
 
 Result<std::string> SalvageReport::make_folder(const std::string& name) const {
-  const std::string path = aside_ + "/" + name;
+  std::string path = aside_ + "/" + name;
   std::error_code error;
   std::filesystem::create_directories(path, error);
   if (!error) std::filesystem::permissions(aside_, std::filesystem::perms::owner_all, error);

@@ -133,7 +133,8 @@ class Scenario:
     def expect_survivor(self) -> None:
         """One of two members cannot be repaired, because the other has no quorum. That one still has everything."""
         self.expect_refusal()
-        assert "not a sole member" in self.site.run("salvage", self.victim.directory)[1] or self.damage.way in WHOLE_FILE
+        status, output = self.site.run("salvage", self.victim.directory)
+        assert status != 0 and "sole" in output, f"a member of two is salvaged: {output}"
         with self.connect() as node:
             self.model.check_range(node, timeout=1)
             self.model.check_whole(node, stale=True)
@@ -302,7 +303,8 @@ class Scenario:
             with aspen.connect(restored.ticket, timeout=WAIT) as node:
                 self.model.check_whole(node, omitted)
             restored.kill()
-        assert saved == len(self.model.values().keys() - omitted), f"{folder.name} has {saved} keys; omitted: {omissions}"
+        expected = len(self.model.values().keys() - omitted)
+        assert saved == expected, f"{folder.name} has {saved} keys; omitted: {omissions}"
         return omitted
 
     def keys_named(self, names: list[str]) -> set[bytes]:

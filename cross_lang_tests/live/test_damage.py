@@ -29,7 +29,7 @@ TABLE: list[Row] = [
 
 
 def choose_sample(seed: str) -> list[Row]:
-    """A sole member that loses values, one that is salvaged, and one row for each size of a cluster that mends itself."""
+    """A sole member that loses values, one that is salvaged, and one for each size of cluster that mends itself."""
     pools = [[row for row in DAMAGES if row.file == "values" and not row.is_mended]]
     pools += [[row for row in DAMAGES if row.age == "crashed"]]
     pools += ([row for row in DAMAGES if row.is_mended and row.members == members] for members in (1, 2, 3))
