@@ -45,7 +45,9 @@ TEST(Trains, RepeatedAndReorderedPartsCostNoRetransmission) {
 
 TEST(Trains, LostPartsCostTimeAndNotData) {
   for (uint64_t seed = 1; seed <= 10; ++seed) {
-    const Faults faults{.loss = 0.01 * static_cast<double>(seed),
+    // Without a rate, a whole window arrives at once, with more gaps than an acknowledgement can list.
+    const Faults faults{.bytes_per_second = 500'000'000,
+                        .loss = 0.01 * static_cast<double>(seed),
                         .repeat = 0.05,
                         .reorder = 0.05,
                         .reorder_delay = kMillisecond};

@@ -19,7 +19,10 @@ struct Office {
   void open_udp() { world.dead.clear(); }
   net::Tunnels& tunnels() const { return *client->endpoint->paths()->tunnels(); }
   bool connect(DurationNs limit) {
-    const auto dialed = [&](TestHost* member) { return client->connect(*member)->connected(); };
+    // A member is connected half a round trip after the client. Until then its end cannot change its path.
+    const auto dialed = [&](TestHost* member) {
+      return client->connect(*member)->connected() && member->sees(*client);
+    };
     if (!world.until([&] { return std::ranges::count_if(members, dialed) == std::ssize(members); }, limit))
       return false;
     streams.clear();
