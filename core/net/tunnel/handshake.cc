@@ -28,6 +28,14 @@ std::string accept_value(const std::string& key) {
   return to_base64(as_bytes(digest.data(), digest.size()));
 }
 
+bool lists_upgrade(const std::string& options) {
+  std::istringstream list(in_lower_case(options));
+  for (std::string option; std::getline(list >> std::ws, option, ',');) {
+    if (option.substr(0, option.find_last_not_of(" \t\r") + 1) == "upgrade") return true;
+  }
+  return false;
+}
+
 // Proxies and health checks send sloppy heads, which the parser refuses. So it gets a regular first line, and
 // only the fields that a handshake reads.
 Bytes relevant_part(const Bytes& text) {
@@ -39,13 +47,14 @@ Bytes relevant_part(const Bytes& text) {
   std::istringstream(line) >> first >> second;
   Bytes part = first.starts_with("HTTP/") ? fmt::format("HTTP/1.1 {} \r\n", second)
                                           : fmt::format("{} {} HTTP/1.1\r\n", first, second);
-  for (bool is_read = false; std::getline(lines, line);) {
-    if (!line.starts_with(' ') && !line.starts_with('\t')) {  // else it continues the field
-      const std::string name = in_lower_case(line.substr(0, line.find_first_of(": \t")));
-      is_read = name == "upgrade" || name.starts_with("sec-websocket-") ||
-                (name == "connection" && !in_lower_case(line).contains(';'));
-    }
-    if (is_read) part += line + '\n';
+  while (std::getline(lines, line)) {
+    for (std::string more; (lines.peek() == ' ' || lines.peek() == '\t') && std::getline(lines, more);)
+      line += '\n' + more;
+    const std::string name = in_lower_case(line.substr(0, line.find_first_of(": \t")));
+    const std::string value = line.substr(line.find(':') + 1);
+    if (name == "upgrade" || name.starts_with("sec-websocket-")) part += fmt::format("{}:{}\n", name, value);
+    if ((name == "connection" || name == "proxy-connection") && lists_upgrade(value))
+      part += "Connection: upgrade\r\n";
   }
   return part + "\r\n";
 }

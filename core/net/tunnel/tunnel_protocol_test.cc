@@ -127,6 +127,18 @@ TEST(TunnelProtocol, TakesASloppyReplyOfAProxy) {
   }
 }
 
+TEST(TunnelProtocol, TakesASloppyUpgrade) {
+  const auto is_upgrade = [](const std::string& fields) {
+    const Bytes text = "GET / HTTP/1.1\r\n" + fields + "\r\n\r\n";
+    BytesView rest = text;
+    return HttpHeadReader().read(rest).value().value().upgrade;
+  };
+  for (const char* connection :
+       {"Connection : Upgrade", "connection:a;q=1 ,UPGRADE ", "Connection: a,\r\n upgrade"})
+    EXPECT_TRUE(is_upgrade(connection + std::string("\r\nUpgrade : websocket"))) << connection;
+  EXPECT_FALSE(is_upgrade("Connection: no upgrade\r\nUpgrade: websocket"));
+}
+
 TEST(TunnelUrl, IsRefusedUnlessItIsPlain) {
   for (const char* text : {"", "host:80", "https://host", "ws://", "ws://h:0", "ws://h:65536", "ws://h/a b",
                            "ws://h/\r\nX: y", "ws://u:p@h", "ws://h#a", "ws://[::1"})
