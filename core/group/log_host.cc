@@ -48,6 +48,7 @@ Result<std::unique_ptr<LogHost>> LogHost::open(Platform& platform,
   rt::Executor& executor = platform.executor();
   raft::LogJournalOptions options{.random = [&env = executor.env()] { return env.random_u64(); }};
   options.segment_bytes = segment_bytes;
+  options.writes_end_file = true;
   host->directory_ = std::move(directory);
   ASPEN_TRY(host->logs_, raft::LogJournal::open(*host->directory_, std::move(options)));
   host->lane_ = platform.open_lane(LaneUse::log);

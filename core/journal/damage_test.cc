@@ -53,6 +53,25 @@ Result<std::vector<Item>> recover(const Image& image) {
   return read_items(*journal, 1);
 }
 
+TEST(JournalDamage, ALostEndIsToldFromATornOne) {
+  TestMachine machine;
+  machine.options.writes_end_file = true;
+  ASSERT_TRUE(machine.open() && machine.append({100}) && machine.sync());
+  Image image = machine.disk.files();
+  ASSERT_TRUE(machine.append({100}) && machine.journal->flush());
+  image["END"] = machine.disk.files().at("END");
+  EXPECT_EQ(recover(image).value().size(), 1U) << "a write that was not synced";
+  ASSERT_TRUE(machine.sync());
+  image["END"] = machine.disk.files().at("END");
+  const auto cut = recover(image);
+  EXPECT_TRUE(!cut && cut.error().code == Code::CORRUPT);
+  for (char& byte : image["END"]) {
+    byte ^= 1;
+    EXPECT_TRUE(recover(image)) << "a damaged END says nothing";
+    byte ^= 1;
+  }
+}
+
 TEST(JournalDamage, ATornEndAtEveryByte) {
   Sample sample(false);
   const Bytes& good = sample.image.at(sample.last);

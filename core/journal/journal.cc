@@ -125,6 +125,7 @@ Result<> Journal::sync_active() {
   pending_.clear();
   active_.written = active_.synced = active_.end;
   synced_sequence_ = next_sequence_ - 1;
+  end_file_.write(synced_sequence_);
   return {};
 }
 

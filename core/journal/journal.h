@@ -35,7 +35,8 @@
 // for records either. And they say up to where the segment was durable when they were made: that tells damage
 // from a torn end. A frame without records, a mark, does only that.
 //
-// Other files: SLOT.spare, whole and not in use; new.spare, not zeroed yet. Anything else is left alone.
+// Other files: SLOT.spare, whole and not in use; new.spare, not zeroed yet; END (end_file.h). Anything else
+// is left alone.
 //
 // What is opened:
 //
@@ -44,7 +45,7 @@
 //   that there is a next one, so that the newest segment cannot get lost unseen; only a crash just then may
 //   leave a segment without.
 // - The frames of the last segment count up to the first place where none follows. If a header further on
-//   says that this place was durable, it is CORRUPT. Else it is the torn end of a write that was never
+//   or END says that this place was durable, it is CORRUPT. Else it is the torn end of a write that was never
 //   acknowledged, and is dropped.
 // - What counts but is not known to be durable (the page cache may hold what the disk does not) is written
 //   again and synced, then a mark of the next epoch is, and only then is it handed out.
@@ -81,6 +82,7 @@
 
 #include "core/journal/cursor.h"
 #include "core/journal/directory.h"
+#include "core/journal/end_file.h"
 #include "core/journal/format.h"
 #include "core/journal/limits.h"
 #include "core/journal/spare_pool.h"
@@ -95,6 +97,7 @@ struct Options {
   size_t segment_bytes = limits::kJournalSegmentBytes;
   size_t segments_max = limits::kJournalSegmentsMax;
   size_t spares_max = limits::kJournalSparesMax;
+  bool writes_end_file = false;
 };
 
 // Since it was opened.
@@ -232,6 +235,7 @@ class Journal {
   Directory& directory_;
   Options options_;
   SparePool spares_;
+  EndFile end_file_;
   uint64_t journal_ = 0;  // the number that all segments carry
   uint32_t epoch_ = 1;
   uint64_t next_sequence_ = 1;

@@ -54,6 +54,7 @@ Result<std::unique_ptr<Journal>> Journal::open(Directory& directory, Options opt
   ASPEN_CHECK(check_options(options));
   std::unique_ptr<Journal> journal(new Journal(directory, std::move(options)));
   ASPEN_CHECK(journal->recover());
+  if (journal->options_.writes_end_file) journal->end_file_.open(directory, journal->journal_);
   return journal;
 }
 
@@ -101,7 +102,8 @@ Result<> Journal::recover_tail() {
                 file_name(active_.header.number + 1, kSegmentSuffix));
   }
   ASPEN_TRY(bool damaged, reader.proves_loss());
-  if (damaged) {
+  const bool lacks_end = EndFile::read(directory_, journal_) >= scanner.sequence();
+  if (damaged || (lacks_end && !ASPEN_MUTANT("journal-end-file-ignored"))) {
     return fail(Code::CORRUPT, "journal segment {}: the frame at byte {} is damaged (record {})",
                 file_name(active_.header.number, kSegmentSuffix), scanner.offset(), scanner.sequence());
   }

@@ -1,5 +1,6 @@
 #include "core/journal/salvage.h"
 
+#include "core/journal/end_file.h"
 #include "core/journal/limits.h"
 #include "core/journal/names.h"
 
@@ -33,6 +34,7 @@ class FrameSearch {
     const Result<SegmentHeader> header = decode_segment_header(segment, name);
     if (!header && header.error().code != Code::CORRUPT) return std::unexpected(header.error());
     FramePlace place{.salt = header ? header->salt : 0, .offset = kSegmentHeaderBytes};
+    if (header) journal = header->journal;
     if (segment.size() < place.offset + kFrameHeaderBytes) return {};
     if (!header) {
       place.salt_effect = salt_effect(segment.substr(place.offset), place.offset);
@@ -46,7 +48,10 @@ class FrameSearch {
     return {};
   }
 
+  uint64_t next_sequence() const { return sequence_; }
+
   Losses losses;
+  uint64_t journal = 0;
 
  private:
   // Returns where to look next. What a torn write of an earlier run has left is of an older epoch.
@@ -82,6 +87,7 @@ Result<Losses> salvage(Directory& directory,
     ASPEN_TRY(const Bytes segment, readable_blocks(*file));
     ASPEN_CHECK(frames.search(segment, name));
   }
+  frames.losses.may_lack_end |= EndFile::read(directory, frames.journal) >= frames.next_sequence();
   return frames.losses;
 }
 

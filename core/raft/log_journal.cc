@@ -44,7 +44,8 @@ uint64_t record_bytes(const LogWrite& write) {
 Result<std::unique_ptr<LogJournal>> LogJournal::open(journal::Directory& directory,
                                                      LogJournalOptions options) {
   journal::Options journal_options{.random = std::move(options.random),
-                                   .segment_bytes = options.segment_bytes};
+                                   .segment_bytes = options.segment_bytes,
+                                   .writes_end_file = options.writes_end_file};
   journal_options.segments_max =
       std::max(limits::kJournalSegmentsMax, options.bytes_max / std::max<size_t>(options.segment_bytes, 1));
   // A small disk has smaller segments, and no space to spare.

@@ -58,6 +58,7 @@ struct LogJournalOptions {
   size_t segment_bytes = limits::kJournalSegmentBytes;
   size_t bytes_max = limits::kLogsBytesMax;
   size_t move_bytes = limits::kLogMoveBytes;
+  bool writes_end_file = false;  // journal/end_file.h
 };
 
 class LogAppender;
