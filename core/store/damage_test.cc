@@ -192,6 +192,35 @@ TEST_F(StoreDamage, AStoppedStoreWithoutATableKeepsTheRowsOfTheOthers) {
   }
 }
 
+TEST_F(StoreDamage, ATableWithoutItsIndexKeepsItsIntactBlocks) {
+  reopen();
+  ASSERT_TRUE(put_rows(0, kRowsOfTable, 1, 0));
+  Batch batch;
+  batch.erase(key(1));
+  for (int row = 2; row < kRowsOfTable; ++row) batch.put(key(row), value(row + 1000));
+  ASSERT_TRUE(store_->write(std::move(batch), Sync::yes));
+  store_.reset();
+  const std::filesystem::path table = file_with("0", value(1002));
+  const auto count_new_rows = [this] {
+    Holes holes;
+    const std::unique_ptr<Reader> rows = salvage_rocksdb(path_, holes).value();
+    const std::unique_ptr<Iterator> at = rows->iterate();
+    int row = 2;
+    for (at->seek(key(1)); at->valid() && at->value() == value(row + 1000); at->next()) ++row;
+    const std::map<Bytes, Bytes> rest{{key(row - 1) + '\0', key(kRowsOfTable - 1) + '\0'}};
+    EXPECT_EQ(holes.ranges, row == kRowsOfTable ? decltype(rest)() : rest);
+    for (int older = row; older < kRowsOfTable; ++older)
+      EXPECT_EQ(rows->get(key(older)).value(), value(older));
+    return row;
+  };
+  std::filesystem::resize_file(table, std::filesystem::file_size(table) - 1);
+  EXPECT_EQ(count_new_rows(), kRowsOfTable);
+  std::filesystem::resize_file(table, std::filesystem::file_size(table) / 2);
+  EXPECT_NEAR(count_new_rows(), kRowsOfTable / 2, 20);
+  spoil(value(1100));
+  EXPECT_NEAR(count_new_rows(), 90, 10);
+}
+
 TEST_F(StoreDamage, AStartAfterAFailedSyncFindsWhatWasDurable) {
   constexpr size_t kLarge = 20'000;
   int failures = 0;

@@ -166,6 +166,7 @@ rocksdb::Options tuned_options(const RocksOptions& options) {
   table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
   table.partition_filters = true;
   table.format_version = 5;
+  table.checksum = rocksdb::kXXH3;  // for table_blocks.h
 
   rocksdb::Options tuned;
   tuned.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
@@ -279,7 +280,8 @@ Result<std::unique_ptr<Reader>> salvage_rocksdb(const std::string& path, Holes& 
   mend_manifest(path);
   ASPEN_TRY(auto db, open_for_reading(path, false));
   ASPEN_TRY(const std::shared_ptr<const ValueFiles> values, ValueFiles::open(path));
-  return snapshot_with_values(values, [&] { return salvage(std::move(db), holes); });
+  ASPEN_TRY(auto rows, salvage(std::move(db), holes));
+  return snapshot_with_values(values, [&] { return std::move(rows); });
 }
 
 Result<std::unique_ptr<RocksFiles>> RocksFiles::open(const RocksOptions& options) {

@@ -8,6 +8,7 @@
 #include "core/base/mutant.h"
 #include "core/store/rocks_compat.h"
 #include "core/store/rocks_iterator.h"
+#include "core/store/table_remains.h"
 
 namespace aspen::store {
 namespace {
@@ -17,8 +18,8 @@ constexpr size_t kSearchBytesMax = 8192;
 // The keys of one table's intact blocks.
 class TableKeys {
  public:
-  TableKeys(const RocksRows& rows, const rocksdb::LiveFileMetaData& file, Holes& holes)
-      : table_(rows.db.GetOptions()), first_(file.smallestkey), end_(file.largestkey + '\0'), holes_(holes) {
+  TableKeys(const rocksdb::Options& options, const rocksdb::LiveFileMetaData& file, Holes& holes)
+      : table_(options), first_(file.smallestkey), end_(file.largestkey + '\0'), holes_(holes) {
     status_ = table_.Open(file.db_path + file.name);
     if (status_.ok()) renew();
   }
@@ -102,15 +103,17 @@ class TableKeys {
 
 class SalvagedRows final : public Reader {
  public:
-  SalvagedRows(const RocksRows& rows, Holes& holes, std::unique_ptr<rocksdb::DB> stopped = nullptr)
-      : stopped_(std::move(stopped)), rows_(rows), holes_(holes) {
+  SalvagedRows(const RocksRows& rows, Holes& holes, std::unique_ptr<rocksdb::DB> stopped = nullptr,
+               TableRemains remains = {})
+      : stopped_(std::move(stopped)), remains_(std::move(remains)), rows_(rows), holes_(holes) {
     (void)rows_.db.DisableFileDeletions();
     rows_.db.GetLiveFilesMetaData(&files_);
     options_.snapshot = rows_.db.GetSnapshot();
     if (stopped_ == nullptr) return;
     std::ranges::sort(files_, {},
                       [](const auto& file) { return std::pair(file.level, ~file.largest_seqno); });
-    for (const rocksdb::LiveFileMetaData& file : files_) newest_first_.emplace_back(rows_, file, holes_);
+    for (const rocksdb::LiveFileMetaData& file : files_)
+      newest_first_.emplace_back(options_for(file), file, holes_);
   }
   ~SalvagedRows() override {
     rows_.db.ReleaseSnapshot(options_.snapshot);
@@ -124,6 +127,10 @@ class SalvagedRows final : public Reader {
   std::unique_ptr<Iterator> iterate() const override { return std::make_unique<Cursor>(*this); }
 
  private:
+  rocksdb::Options options_for(const rocksdb::LiveFileMetaData& file) const {
+    return remains_.options_for(rows_.db.GetOptions(), file);
+  }
+
   Result<RowPtr> read(BytesView key) const {
     Result<RowPtr> row = read_rocks(rows_.db, options_, key, rows_.path);
     if (row || row.error().code != Code::CORRUPT) return row;
@@ -136,7 +143,8 @@ class SalvagedRows final : public Reader {
   class Cursor final : public Iterator {
    public:
     explicit Cursor(const SalvagedRows& of) : of_(of) {
-      for (const rocksdb::LiveFileMetaData& file : of.files_) tables_.emplace_back(of.rows_, file, of.holes_);
+      for (const rocksdb::LiveFileMetaData& file : of.files_)
+        tables_.emplace_back(of.options_for(file), file, of.holes_);
     }
 
     void seek(BytesView key) override {
@@ -181,6 +189,7 @@ class SalvagedRows final : public Reader {
   };
 
   const std::unique_ptr<rocksdb::DB> stopped_;
+  const TableRemains remains_;
   const RocksRows rows_;
   Holes& holes_;
   std::vector<rocksdb::LiveFileMetaData> files_;
@@ -194,9 +203,11 @@ std::unique_ptr<Reader> salvage(const RocksRows& rows, Holes& holes) {
   return std::make_unique<SalvagedRows>(rows, holes);
 }
 
-std::unique_ptr<Reader> salvage(std::unique_ptr<rocksdb::DB> stopped, Holes& holes) {
+Result<std::unique_ptr<Reader>> salvage(std::unique_ptr<rocksdb::DB> stopped, Holes& holes) {
+  TableRemains remains;
+  ASPEN_CHECK(remains.copy(*stopped, holes));
   const RocksRows rows{*stopped, stopped->GetName()};
-  return std::make_unique<SalvagedRows>(rows, holes, std::move(stopped));
+  return std::make_unique<SalvagedRows>(rows, holes, std::move(stopped), std::move(remains));
 }
 
 }  // namespace aspen::store

@@ -30,12 +30,12 @@ struct Holes {
 std::unique_ptr<Reader> salvage(const Store& store, Holes& holes);
 
 // The same for a store that nobody has open, which may also lack whole tables. Within a hole, a key has the
-// newest row that can be read. Errors: CORRUPT if the list of tables is lost; IO.
+// newest row that can be read. Errors: CORRUPT if the list of tables is lost; those of TableRemains::copy.
 Result<std::unique_ptr<Reader>> salvage_rocksdb(const std::string& path, Holes& holes);
 
 struct RocksRows;
 // RocksDB's part of these two. It gives references in place of large values (value_reader.h).
 std::unique_ptr<Reader> salvage(const RocksRows& rows, Holes& holes);
-std::unique_ptr<Reader> salvage(std::unique_ptr<rocksdb::DB> stopped, Holes& holes);
+Result<std::unique_ptr<Reader>> salvage(std::unique_ptr<rocksdb::DB> stopped, Holes& holes);
 
 }  // namespace aspen::store
