@@ -81,6 +81,7 @@ std::vector<std::string> names_of(const kv::Salvage::Lost& lost) {
                                 range.end.empty() ? "the end" : "'" + shortened(range.end) + "'"));
   }
   std::ranges::transform(lost.keys, std::back_inserter(names), shortened);
+  for (const std::string& object : lost.objects) names.push_back("(" + printable_message(object) + ")");
   return names;
 }
 

@@ -13,6 +13,8 @@ namespace aspen::kv {
 
 class StateMachine;
 
+class DamagedRows;
+
 struct StepContext {
   Revision& revision;  // of the system keyspace
   WallNs now;          // log time
@@ -50,6 +52,9 @@ class Extension {
   // The leader proposes tick() when the log time reaches next_due(). kNever: nothing is due.
   virtual Result<WallNs> next_due(const store::Reader& rows, layout::Generation generation) const = 0;
   virtual Op tick() const = 0;
+
+  // Makes the objects fit what damage has left of their rows (salvage.h).
+  virtual void mend(DamagedRows& /*rows*/) const {}
 };
 
 }  // namespace aspen::kv

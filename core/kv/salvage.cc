@@ -1,5 +1,7 @@
 #include "core/kv/salvage.h"
 
+#include "core/kv/damaged_rows.h"
+#include "core/kv/extension.h"
 #include "core/kv/leases.h"
 #include "core/kv/lost_keys.h"
 #include "core/kv/snapshot.h"
@@ -15,6 +17,7 @@ Salvage::Salvage(const StateMachine& machine, store::Holes holes, uint64_t revis
     : damaged_(machine.shared_store()),
       holes_(std::move(holes)),
       rows_(store::open_scratch(store::salvage(*damaged_, holes_))),
+      extension_(machine.extension()),
       generation_(machine.generation(Keyspace::user).number),
       progress_{revision, machine.last_time(), revision, machine.cluster_version()},
       keeps_sessions_(revision == machine.applied()),
@@ -36,8 +39,9 @@ Result<Salvage::Lost> Salvage::mend() {
   }
   ASPEN_CHECK(erase_orphans());
   if (expected_digest_ != digest_) ASPEN_CHECK(add_holes());
-
   quotas_.grow(usage_);
+  ASPEN_CHECK(mend_objects());
+
   quotas_.write_changed(generation_, batch_);
   for (const Index& index : all_indexes_) batch_.put(layout::index_key(generation_, index.id), encode(index));
   const Bytes sessions = layout::sessions_prefix(generation_);
@@ -187,6 +191,26 @@ Result<> Salvage::add_holes() {
   }
   lost_.has_others = expected_digest_ && !is_explained;
   return {};
+}
+
+Result<> Salvage::mend_objects() {
+  if (extension_ == nullptr || (lost_.system_ranges.empty() && !lost_.has_others)) return {};
+  DamagedRows rows(*rows_, generation_, progress_, lost_.system_ranges);
+  if (lost_.has_others) rows.add_hole({});
+  extension_->mend(rows);
+  ASPEN_CHECK(rows.status());
+  lost_.objects = rows.reported();
+  for (Quota quota : quotas_.all()) {
+    if (quota.other) quota.other = OtherUse{.cursor = Bytes(1, '\0')};  // the leader counts again
+    quotas_.set(quota);
+  }
+  return for_each_row(Keyspace::system, RowKind::lease,
+                      [this](const RowName& name, store::Iterator& row) -> Result<> {
+                        ASPEN_TRY(const layout::LeaseRow lease, layout::decode_lease(row.value()));
+                        if (is_step_lease(lease.prefix, Keyspace::system))
+                          doubtful_leases_.push_back(name.number);
+                        return {};
+                      });
 }
 
 }  // namespace aspen::kv

@@ -1,7 +1,7 @@
 // A copy of a damaged state that has every record which can still be read.
 //
-// It is one revision after the state, and has no history and no sessions. Its leases, quotas and indexes are
-// made to fit its records. Only what differs from the state takes memory.
+// It is one revision after the state, and has no history and no sessions. Its leases, quotas, indexes and
+// objects are made to fit its records. Only what differs from the state takes memory.
 //
 // Thread safety: none. Only the constructor uses the machine; the rest blocks on the disk.
 #pragma once
@@ -19,6 +19,7 @@ class Salvage {
     std::vector<store::KeyRange> system_ranges = {};  // likewise, of the system keyspace
     bool has_others = false;                          // of which nothing is known
     bool has_definitions = false;                     // of quotas or indexes
+    std::vector<std::string> objects = {};            // as DamagedRows::reported
   };
 
   explicit Salvage(const StateMachine& machine) : Salvage(machine, {}, machine.applied() + 1) {}
@@ -28,6 +29,8 @@ class Salvage {
   // Call it first, and once. Errors: IO; CORRUPT if the time of the leases is lost.
   Result<Lost> mend();
   uint64_t revision() const { return progress_.applied; }
+  // Those on which objects may have lost claims. They should end, so that their clients learn of it.
+  const std::vector<LeaseId>& doubtful_leases() const { return doubtful_leases_; }
   Result<> put_system_key(BytesView key, BytesView value);
   // It must not outlive this object.
   std::unique_ptr<raft::SnapshotSource> snapshot() const;
@@ -49,10 +52,12 @@ class Salvage {
   Result<> erase_orphans();
   void lose(Keyspace keyspace, BytesView key);
   Result<> add_holes();
+  Result<> mend_objects();
 
   const std::shared_ptr<const store::Store> damaged_;
   store::Holes holes_;
   const std::unique_ptr<store::Store> rows_;
+  const Extension* const extension_;
   const uint32_t generation_;
   const layout::Progress progress_;
   const bool keeps_sessions_;
@@ -66,6 +71,7 @@ class Salvage {
   Quotas::Growths usage_;
   std::map<LeaseId, Attached> attached_;
   Lost lost_;
+  std::vector<LeaseId> doubtful_leases_;
 };
 
 }  // namespace aspen::kv

@@ -120,6 +120,7 @@ Result<Salvage::Lost> StoppedState::copy(std::unique_ptr<store::Reader> rows, co
   ASPEN_TRY(Salvage::Lost lost, salvage.mend());
   lost.has_definitions = may_lack_definitions(holes, generation);
   may_lack_sessions_ = !holes.ranges.empty();
+  doubtful_leases_ = salvage.doubtful_leases();
 
   ASPEN_CHECK(open_machine(open_()));
   const std::unique_ptr<raft::SnapshotSource> source = salvage.snapshot();
@@ -147,6 +148,13 @@ Result<> StoppedState::replay(const std::map<raft::Index, raft::EntryPtr>& entri
 
 Result<> StoppedState::begin_with(const raft::SnapshotMeta& meta) {
   return skip_to(meta.index, kClusterVersionFirst, meta);
+}
+
+Result<> StoppedState::end_doubtful_leases() {
+  std::vector<Command> ends;
+  for (const LeaseId lease : doubtful_leases_)
+    ends.push_back({.kind = Command::Kind::leases_expire, .leases = {lease}, .keyspace = Keyspace::system});
+  return machine_->amend(ends);
 }
 
 raft::EntryPtr StoppedState::without_lost_session(const raft::EntryPtr& entry) {

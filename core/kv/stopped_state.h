@@ -23,6 +23,9 @@ class StoppedState {
   // As StateMachine::begin_with. Requires: the index is higher than the state's.
   Result<> begin_with(const raft::SnapshotMeta& meta);
 
+  // Ends the leases whose claims may be lost. Requires: as StateMachine::amend.
+  Result<> end_doubtful_leases();
+
   // Requires: copy() has succeeded.
   StateMachine& machine() { return *machine_; }
 
@@ -35,6 +38,7 @@ class StoppedState {
   const Open open_;
   const Extension* const extension_;
   std::unique_ptr<StateMachine> machine_;
+  std::vector<LeaseId> doubtful_leases_;
   bool may_lack_sessions_ = false;
   std::set<std::pair<SessionId, uint64_t>> sessionless_;  // the commands of lost sessions, by sequence
 };

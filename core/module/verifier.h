@@ -11,6 +11,7 @@
 
 #include "core/journal/directory.h"
 #include "core/module/area.h"
+#include "core/module/backup.h"
 #include "core/raft/types.h"
 
 namespace aspen::module {
@@ -47,6 +48,9 @@ class StoppedMember {
   // store cannot be read.
   virtual Result<> for_each_row(Area area, const std::function<void(BytesView value)>& take) const = 0;
 
+  // Whether the default store has that system key then.
+  virtual Result<bool> has_row(BytesView key) const = 0;
+
   // Adds a failure to the report's problems.
   virtual void note(const Result<>& checked) = 0;
   // `contents` continues "is missing, with".
@@ -66,6 +70,12 @@ struct SavedReplica {
 };
 using SavedReplicas = std::map<raft::GroupId, SavedReplica>;
 
+// The rows that a catalog has lost for some intact files.
+struct Adoption {
+  std::vector<kv::Op> puts;
+  std::optional<Omission> omission = {};  // what the new rows cannot give back
+};
+
 class Verifier {
  public:
   virtual ~Verifier() = default;
@@ -73,6 +83,8 @@ class Verifier {
   virtual Result<> verify(StoppedMember& member) = 0;
   // Adds those whose Raft logs belong in the member's journal, for a salvage. It does not use logs().
   virtual Result<> list(StoppedMember& /*member*/, SavedReplicas& /*replicas*/) { return {}; }
+  // Likewise for the files that have no Raft log. A salvage asks only if the catalogs may lack rows.
+  virtual Result<> adopt(StoppedMember& /*member*/, std::vector<Adoption>& /*adoptions*/) { return {}; }
 };
 
 }  // namespace aspen::module

@@ -107,10 +107,14 @@ class MemberSalvage {
       report_.omit({"name", replica.title, "it has this name because its own is lost"});
     }
     if (!may_lack_rows) return {};
-    for (const char* folder : {"blobs", "groups"}) ASPEN_CHECK(report_.keep(folder));
+    ASPEN_TRY(const std::vector<module::Adoption> files, unlisted_files(dir_));
     ASPEN_TRY(auto rows, dir_.open_state(kSalvageCacheBytes));
     ASPEN_TRY(const auto machine, kv::StateMachine::open(std::move(rows), &module::schema().extension()));
     if (!machine->restored() || machine->restored()->index != machine->applied()) return {};  // it has run
+    for (const module::Adoption& one : files) {
+      adoptions.push_back({.transaction = {.then = one.puts}, .keyspace = kv::Keyspace::system});
+      if (one.omission) report_.omit(*one.omission);
+    }
     return machine->amend(adoptions);
   }
 
@@ -184,6 +188,7 @@ class MemberSalvage {
     ASPEN_CHECK(state.begin_with({restored_revision(range, saved, gap), log.hard_state.term, config, time}));
     const bool is_default = group == kStoreGroup;
     ASPEN_CHECK(raise_restored(state.machine(), !is_default));
+    ASPEN_CHECK(state.end_doubtful_leases());
     ASPEN_CHECK(begin_history(state.machine(), is_default ? module::new_history_id(rt::system_env()) : "",
                               saved, gap));
     log.start = state.machine().restored();

@@ -65,16 +65,6 @@ Result<> SalvageReport::put_in_place(const std::string& name) {
   return exchange_folders(aside_ + "/" + name, directory_ + "/" + name);
 }
 
-Result<> SalvageReport::keep(const std::string& name) const {
-  using enum std::filesystem::copy_options;
-  std::error_code error;
-  if (!std::filesystem::exists(directory_ + "/" + name, error)) return {};
-  ASPEN_TRY(const std::string path, make_folder(name));
-  std::filesystem::copy(directory_ + "/" + name, path, recursive | create_hard_links, error);
-  if (error) return fail(Code::IO, "cannot link the files of {} into {}: {}", name, path, error.message());
-  return {};
-}
-
 Result<std::string> SalvageReport::finish() {
   if (!has_replaced_) return json();
   ASPEN_CHECK(make_folder(""));

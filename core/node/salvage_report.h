@@ -23,8 +23,6 @@ class SalvageReport {
   Result<std::string> make_folder(const std::string& name) const;
   // That folder and the member's change places.
   Result<> put_in_place(const std::string& name);
-  // Gives the member's files in that folder a second name, so that they outlast their removal.
-  Result<> keep(const std::string& name) const;
   // The text of aspen_salvage.
   Result<std::string> finish();
 

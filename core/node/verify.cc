@@ -202,6 +202,12 @@ class VerifiedMember final : public module::StoppedMember {
     }
   }
 
+  Result<bool> has_row(BytesView key) const override {
+    if (catalogs_ == nullptr) return false;
+    ASPEN_TRY(const kv::GetReply row, catalogs_->get({Bytes(key)}, kv::Keyspace::system));
+    return row.record.has_value();
+  }
+
  private:
   const DataDir& dir_;
   const NodeId id_ = crypto::KeyPair::from_seed(dir_.node()->node_seed).id();
@@ -277,6 +283,16 @@ Result<module::SavedReplicas> saved_replicas(const DataDir& dir, std::vector<raf
     if (one->verifier != nullptr) ASPEN_CHECK(one->verifier()->list(member, replicas));
   }
   return replicas;
+}
+
+Result<std::vector<module::Adoption>> unlisted_files(const DataDir& dir) {
+  Problems unused;
+  VerifiedMember member(dir, Log(), unused);
+  std::vector<module::Adoption> adoptions;
+  for (const module::Descriptor* one : module::schema().modules()) {
+    if (one->verifier != nullptr) ASPEN_CHECK(one->verifier()->adopt(member, adoptions));
+  }
+  return adoptions;
 }
 
 Result<VerifyReport> verify_backup(const std::string& path, const OpenFolder& open_folder,

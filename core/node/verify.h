@@ -40,5 +40,7 @@ Result<VerifyReport> verify_backup(const std::string& path, const OpenFolder& op
 
 // What the modules list. `entries` are the default store's log. Requires: its state is intact.
 Result<module::SavedReplicas> saved_replicas(const DataDir& dir, std::vector<raft::EntryPtr> entries);
+// What the modules would adopt. Requires: the state is intact, and has the whole log.
+Result<std::vector<module::Adoption>> unlisted_files(const DataDir& dir);
 
 }  // namespace aspen::node

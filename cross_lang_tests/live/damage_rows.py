@@ -23,7 +23,7 @@ HEAD_BYTES = 256  # a table has the first bytes of a large value
 @dataclass(frozen=True)
 class Damage:
     file: str  # a key of PATTERNS
-    way: str  # one of WAYS, or "first_bit" for a bit in the file's first block
+    way: str  # one of WAYS, "first_bit" for a bit in the file's first block, or "end" for all later blocks
     members: int
     store: str = ""
     # "young": the journal still has every entry; "large": a level has several tables; "crashed": the member was
@@ -79,6 +79,10 @@ def spoil(path: Path, way: str, offset: int) -> None:
         path.unlink()
     elif way == "cut":
         os.truncate(path, offset)
+    elif way == "end":
+        size = path.stat().st_size
+        os.truncate(path, offset - offset % BLOCK)
+        os.truncate(path, size)
     else:
         offset = {"first_bit": 100, "bit": offset, "block": offset - offset % BLOCK}[way]
         with path.open("r+b") as file:
@@ -86,10 +90,9 @@ def spoil(path: Path, way: str, offset: int) -> None:
             os.pwrite(file.fileno(), bytes(len(old)) if way == "block" else bytes([old[0] ^ 1]), offset)
 
 
-def missing_from(folder: Path, values: dict[bytes, bytes], unreadable: Path | None = None) -> set[bytes]:
+def missing_from(folder: Path, values: dict[bytes, bytes]) -> set[bytes]:
     """The keys whose values, or a part of them, are in no table and no value file of a state."""
-    paths = [path for kind in ("table", "values") for path in folder.glob(PATTERNS[kind]) if path != unreadable]
-    files = [path.read_bytes() for path in paths]
+    files = [path.read_bytes() for kind in ("table", "values") for path in folder.glob(PATTERNS[kind])]
 
     def is_there(value: bytes) -> bool:
         parts = (value[:16], value[HEAD_BYTES:]) if len(value) > BLOCK else (value,)
@@ -107,7 +110,7 @@ DAMAGES = [
     Damage("table", "block", 2, age="young"),
     Damage("manifest", "cut", 3, age="young"),
     Damage("values", "cut", 3, NAMED, age="young"),
-    *(Damage("journal", way, 1, store, age="crashed") for way in WAYS for store in ("", NAMED)),
+    *(Damage("journal", way, 1, store, age="crashed") for way in (*WAYS, "end") for store in ("", NAMED)),
     *(Damage("table", way, 1, age="crashed") for way in ("first_bit", "missing")),
     Damage("values", "bit", 1, defaults=None),
     Damage("values", "bit", 1, age="young", defaults=None),

@@ -18,7 +18,7 @@ from damage_support import DAMAGE_WORDS, PREFIX, WAIT, Member, Model, Site, chec
 # Rounds, keys in each, and the bytes of most values and of every fifth. That is 2.5, 10 and 72 MiB.
 SHAPES = {"young": (3, 200, 500, 20_000), "aged": (3, 200, 500, 90_000), "large": (5, 1000, 15_000, 15_000)}
 SHAPES["crashed"] = SHAPES["aged"]
-WHOLE_FILE = "cut", "missing"
+TAKE_THE_END = "cut", "missing", "end"
 LOG, RECORDS = "events", (b"first", b"second")
 BATCH, LARGE_BYTES = 20, 90_000
 FULL_TABLE_BYTES, TABLE_MAGIC = 30 << 20, bytes.fromhex("f7cff485b741e288")  # the last bytes of a finished table
@@ -93,8 +93,7 @@ class Scenario:
             target = self.first_key_of_second_table() or target
         path = self.damage.apply(self.victim.directory, values[target])
         if self.damage.file in ("table", "values") and not self.damage.is_mended and not is_large:
-            # A table's index is at its end.
-            self.lost = missing_from(path.parent, values, path if path.suffix + self.damage.way == ".sstcut" else None)
+            self.lost = missing_from(path.parent, values)
         if self.damage.age == "crashed":
             self.lost = self.lost_after_crash()
         self.is_harmful = bool(self.victim.problems())
@@ -108,7 +107,7 @@ class Scenario:
         folder = next(self.victim.directory.glob("stores/*/" if self.damage.store else "state/"))
         values = self.model.values()
         lost = {one for one in missing_from(folder, values) if not any(values[one] in bytes_ for bytes_ in segments)}
-        return lost | ({key(10), key(11)} if self.damage.way in WHOLE_FILE else set())
+        return lost | ({key(10), key(11)} if self.damage.way in TAKE_THE_END else set())
 
     def expect_mending(self) -> None:
         repairs = self.damage.file == "journal" or (self.damage.members > 1 and not self.damage.defaults)
@@ -189,7 +188,7 @@ class Scenario:
             found = {entry.key: entry.value for entry in self.model.kv(node).range(PREFIX, timeout=WAIT)}
             wrong = {one for one, allowed in self.model.allowed.items() if found.get(one) not in allowed}
             assert lacks_writes or wrong <= named, f"the salvage does not name {sorted(wrong - named)}"
-            near = KEYS_NEAR_BLOCK_MAX if self.damage.file == "table" and self.damage.way not in WHOLE_FILE else 0
+            near = KEYS_NEAR_BLOCK_MAX if self.damage.file == "table" and self.damage.way != "missing" else 0
             assert len(wrong - self.lost) <= near, f"intact keys are unreachable: {sorted(wrong - self.lost)}"
             records = [record.data for record in node.event_log(LOG).read(timeout=WAIT)]
             assert records == list(RECORDS[: len(records) if lacks_writes else None]), "the event log has changed"

@@ -14,16 +14,19 @@ from pathlib import Path
 
 import pytest
 from damage_failed_calls import FailedCalls, check_failed_calls
+from damage_objects import TARGETS, DamagedObject, check_object
 from damage_power_cuts import PowerCuts, check_power_cuts
 from damage_rows import DAMAGES, Damage
 from damage_scenario import check_damage
 from damage_support import NAMED
 
 ROWS_AT_ONCE = 4
-Row = Damage | FailedCalls | PowerCuts
+Row = Damage | DamagedObject | FailedCalls | PowerCuts
 TABLE: list[Row] = [
     *(FailedCalls(call, members) for members in (3, 2, 1) for call in ("write", "sync")),
     *(PowerCuts(store) for store in ("", NAMED)),
+    *(DamagedObject(target, way) for target in TARGETS for way in ("bit", "block", "cut")),
+    *(DamagedObject(target, "block", NAMED) for target in TARGETS if target != "blob"),
     *DAMAGES,
 ]
 
@@ -40,6 +43,8 @@ def check(folder: Path, row: Row) -> None:
     match row:
         case Damage():
             check_damage(folder, row)
+        case DamagedObject():
+            check_object(folder, row)
         case FailedCalls():
             check_failed_calls(folder, row)
         case PowerCuts():

@@ -5,6 +5,7 @@
 #include "core/kv/state_machine.h"
 #include "core/module/object_name.h"
 #include "core/module/steps/limits.h"
+#include "core/module/steps/mending.h"
 #include "core/module/steps/object.h"
 #include "core/module/steps/step_kind.h"
 #include "core/module/system_store.h"
@@ -240,6 +241,8 @@ class ObjectExtension final : public kv::Extension {
   }
 
   kv::Op tick() const override { return {.kind = kv::Op::Kind::step, .key = Bytes(kTickName)}; }
+
+  void mend(kv::DamagedRows& rows) const override { mend_objects(schema_, rows); }
 
  private:
   const Schema& schema_;

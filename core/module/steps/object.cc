@@ -5,6 +5,7 @@
 #include "core/kv/range_read.h"
 #include "core/module/object_name.h"
 #include "core/module/steps/limits.h"
+#include "core/module/steps/sizes.h"
 #include "core/module/system_store.h"
 
 namespace aspen::coord {
@@ -15,10 +16,6 @@ template <typename T>
 Result<T> from_store(kv::StepContext& context, Result<T> result) {
   if (!result && !context.revision.refused()) context.store_failure = result.error();
   return result;
-}
-
-uint64_t row_bytes(BytesView key, size_t value_size) {
-  return key.size() + value_size + kv::kRowOverheadBytes;
 }
 
 }  // namespace
@@ -214,7 +211,7 @@ Result<> Object::load(Kind kind) {
 }
 
 uint64_t Object::stored_bytes(const Header& header) const {
-  return header == Header{.kind = header.kind} ? 0 : header.bytes + row_bytes(name_, header.state.size());
+  return coord::stored_bytes(name_, header);
 }
 
 Result<> Object::update_total() {

@@ -109,6 +109,8 @@ class Object {
 // module::UseRule::charge for Area::coord: an object's header counts for all its rows.
 void charge_object(BytesView key, BytesView value, std::vector<kv::Charge>& charges);
 
+struct Mending;
+
 // Named by a StepKind. The hooks may be null, must not refuse, and change at most kHookRowsMax rows; for more
 // work, call set_due(now()).
 struct Rules {
@@ -129,6 +131,8 @@ struct Rules {
   bool (*is_empty)(BytesView state) = nullptr;
   // The body of a step by which an object in this state gives space back, if it should.
   std::optional<Bytes> (*shrink)(BytesView state, const Object::Space& space) = nullptr;
+  // For a salvage (mending.h). Null: it has no rows of its own, and its state ends with its claims.
+  const Mending* mending = nullptr;
 };
 
 }  // namespace aspen::coord

@@ -26,11 +26,11 @@ struct MovedEntry {
   }
 };
 
+}  // namespace
+
 Bytes index_key(std::string_view digest) {
   return module::system_key(module::Area::blob_index, digest);
 }
-
-}  // namespace
 
 Bytes entry_key(std::string_view digest) {
   return module::system_key(module::Area::blob, digest);

@@ -14,6 +14,7 @@
 namespace aspen::blob {
 
 Bytes entry_key(std::string_view digest);
+Bytes index_key(std::string_view digest);
 Result<Entry> decode_entry(BytesView row);
 Bytes encode_entry(Entry entry);
 // For the area's rule. A blob counts once, whatever its replicas, for each quota under which it has a pin.

@@ -7,6 +7,39 @@
 namespace aspen::blob {
 namespace {
 
+constexpr const char* kSalvagedPin = "salvaged";
+
+Result<Layout> layout_of(const journal::File& file) {
+  Indexer indexer(kChunkBytes);
+  ASPEN_TRY(const uint64_t size, file.size());
+  for (uint64_t offset = 0; offset < size; offset += kChunkBytes) {
+    ASPEN_TRY(const Bytes chunk, read_file(file, offset, kChunkBytes));
+    ASPEN_CHECK(indexer.add(chunk));
+  }
+  return indexer.finish();
+}
+
+// Its puts are empty if the catalog has all rows of the blob, or if the file is damaged too.
+Result<module::Adoption> adopt_blob(const module::StoppedMember& member, journal::Directory& folder,
+                                    const std::string& digest) {
+  ASPEN_TRY(const auto file, folder.open(digest));
+  ASPEN_TRY(const uint64_t size, file->size());
+  ASPEN_TRY(const bool has_entry, member.has_row(entry_key(digest)));
+  ASPEN_TRY(const bool has_index,
+            size > kChunkBytes ? member.has_row(index_key(digest)) : Result<bool>(true));
+  module::Adoption adoption;
+  if (has_entry && has_index) return adoption;
+  const Result<Layout> layout = layout_of(*file);
+  if (!layout || layout->digest != digest) return adoption;
+  if (!has_index) adoption.puts.push_back({.key = index_key(digest), .value = layout->index});
+  if (has_entry) return adoption;
+  const Entry entry{digest, size, kChunkBytes, kReplicasDefault, {member.id()}, {{kSalvagedPin}}};
+  adoption.puts.push_back({.key = entry_key(digest), .value = encode_entry(entry)});
+  adoption.omission = {"pins", "blob " + digest,
+                       fmt::format("they are lost, so it has the pin {:?}", kSalvagedPin)};
+  return adoption;
+}
+
 class BlobVerifier final : public module::Verifier {
  public:
   Result<> verify(module::StoppedMember& member) override {
@@ -27,6 +60,18 @@ class BlobVerifier final : public module::Verifier {
     if (holds && folder_ == nullptr) member.note_missing(kDirectoryName, "this member's copies of blobs");
     if (missing_ > kNamedMax)
       member.note(fail(Code::CORRUPT, "{} more files of blobs are missing", missing_ - kNamedMax));
+    return {};
+  }
+
+  Result<> adopt(module::StoppedMember& member, std::vector<module::Adoption>& adoptions) override {
+    ASPEN_TRY(folder_, member.folder(kDirectoryName));
+    if (folder_ == nullptr) return {};
+    ASPEN_TRY(names_, folder_->list());
+    for (const std::string& name : names_) {
+      if (!is_digest(name)) continue;
+      ASPEN_TRY(module::Adoption adoption, adopt_blob(member, *folder_, name));
+      if (!adoption.puts.empty()) adoptions.push_back(std::move(adoption));
+    }
     return {};
   }
 

@@ -43,7 +43,8 @@ Result<> erase_listing(coord::Object& object, const coord::Claim& claim) {
 
 }  // namespace
 
-const coord::Rules kRegistryRules{.apply = apply_listing, .abandoned = erase_listing};
+const coord::Rules kRegistryRules{
+    .apply = apply_listing, .abandoned = erase_listing, .mending = &kRegistryMending};
 
 Bytes endpoint_key(std::string_view service, std::string_view address) {
   return (module::system_key(module::Area::registry, service) + '\0').append(address);

@@ -220,7 +220,10 @@ Result<bool> erase_collection(coord::Object& object) {
 
 }  // namespace
 
-const coord::Rules kCollectionRules{
-    .apply = apply_write, .adds_data = write_adds_data, .only_removes = is_clear, .erase = erase_collection};
+const coord::Rules kCollectionRules{.apply = apply_write,
+                                    .adds_data = write_adds_data,
+                                    .only_removes = is_clear,
+                                    .erase = erase_collection,
+                                    .mending = &kCollectionMending};
 
 }  // namespace aspen::collections

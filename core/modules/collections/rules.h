@@ -7,5 +7,7 @@ namespace aspen::collections {
 
 extern const coord::Rules kCollectionRules;
 extern const coord::Rules kRegistryRules;
+extern const coord::Mending kCollectionMending;
+extern const coord::Mending kRegistryMending;
 
 }  // namespace aspen::collections

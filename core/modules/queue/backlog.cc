@@ -247,7 +247,7 @@ void Backlog::erase() {
 }
 
 void Backlog::set_timer(WallNs time, uint64_t id, const std::string& dedup_id) {
-  const Bytes timer = sortable(static_cast<uint64_t>(time)) + sortable(id) + dedup_id;
+  const Bytes timer = timer_of(time, id, dedup_id);
   rows_.put(Table::timer, timer, {});
   if (state_.first_timer.empty() || timer < state_.first_timer) state_.first_timer = timer;
 }

@@ -274,7 +274,8 @@ bool has_put(const Step& step) {
 
 namespace aspen::coord {
 
-const Rules kQueueRules{queue::apply_request, queue::on_abandoned, queue::on_due,        queue::has_put,
-                        queue::is_delete,     queue::erase_queue,  queue::is_empty_queue};
+const Rules kQueueRules{queue::apply_request, queue::on_abandoned, queue::on_due,         queue::has_put,
+                        queue::is_delete,     queue::erase_queue,  queue::is_empty_queue, nullptr,
+                        &queue::kMending};
 
 }  // namespace aspen::coord

@@ -11,4 +11,8 @@ namespace aspen::coord {
 
 extern const Rules kQueueRules;
 
+namespace queue {
+extern const Mending kMending;
+}
+
 }  // namespace aspen::coord

@@ -120,7 +120,7 @@ bool Board::has_room() const {
 }
 
 Result<> Board::push(Line& line, Table table, const Bytes& rest, BytesView value) {
-  if (line.size++ == 0 || rest < line.front) line.front = rest;
+  line.add(rest);
   return object_.put(key(table, rest), value);
 }
 
@@ -140,19 +140,12 @@ Result<std::vector<kv::KeyRecord>> Board::peek(Line& line, Table table, uint64_t
   return rows;
 }
 
-Lane* Board::find_lane(const Policy& policy) {
-  for (Lane& lane : state_.lanes) {
-    if (lane.rank == policy.rank && lane.tags == policy.tags) return &lane;
-  }
-  return nullptr;
-}
-
 Result<Lane*> Board::ready_lane(const JobRow& job) {
   ASPEN_TRY(const std::optional<RunRow> run, read_run(job));
-  if (!run) return find_lane(job.policy);
+  if (!run) return state_.find_lane(job.policy);
   const Policy ordered{job.policy.rank + Lane::kOrderedRank, job.policy.tags};
-  join_lane(ordered, 0);
-  return find_lane(ordered);
+  state_.join_lane(ordered, 0);
+  return state_.find_lane(ordered);
 }
 
 Result<> Board::check_space(const Policy& policy, size_t count) {
@@ -167,17 +160,12 @@ Result<> Board::check_space(const Policy& policy, size_t count) {
                 "job kind {} is full: it has {} unfinished jobs with {} bytes; add workers or cancel jobs",
                 kind_, jobs, state_.unfinished_bytes);
   }
-  if (find_lane(policy) == nullptr && lanes >= kLanesMax) {
+  if (state_.find_lane(policy) == nullptr && lanes >= kLanesMax) {
     return fail(Code::LIMIT_EXCEEDED,
                 "the unfinished jobs of kind {} have {} combinations of priority and tags; use one of those",
                 kind_, kLanesMax);
   }
   return {};
-}
-
-void Board::join_lane(const Policy& policy, size_t count) {
-  if (find_lane(policy) == nullptr) state_.lanes.push_back({++state_.last_number, policy.rank, policy.tags});
-  find_lane(policy)->jobs += count;
 }
 
 Result<Outcome> Board::add_jobs(const Submit& submit, WallNs tick) {
@@ -208,7 +196,7 @@ Result<Outcome> Board::add_jobs(const Submit& submit, WallNs tick) {
                           dependency.to_string()))};
   }
 
-  join_lane(submit.policy, submit.payloads.size());
+  state_.join_lane(submit.policy, submit.payloads.size());
   state_.last_id = last_id();
   const uint64_t first = state_.last_id + 1;
   if (!submit.dedup_id.empty()) ASPEN_CHECK(object_.put(key(Table::dedup, submit.dedup_id), sortable(first)));
@@ -348,7 +336,7 @@ Result<> Board::end(JobRow& job, Status status) {
   set_status(job, status);
   job.finished = object_.now();
   state_.unfinished_bytes -= job.payload_bytes;
-  if (--find_lane(job.policy)->jobs == 0)
+  if (--state_.find_lane(job.policy)->jobs == 0)
     std::erase_if(state_.lanes, [](const Lane& lane) { return lane.jobs == 0 && lane.ready.size == 0; });
   object_.signal(key(Table::job, sortable(job.id)));
   return job.dependents > 0 || flow.children > 0 ? set_timer(job, object_.now()) : notify_dependents(job);

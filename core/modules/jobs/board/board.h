@@ -112,9 +112,7 @@ class Board {
   uint64_t last_id() const { return std::max(state_.last_id, history_.first_revision); }
   Result<Outcome> add_jobs(const Submit& submit, WallNs tick);
   Result<> check_space(const Policy& policy, size_t count);
-  void join_lane(const Policy& policy, size_t count);
   Result<> add_dependencies(JobRow& job, const std::set<JobRef>& after);
-  Lane* find_lane(const Policy& policy);
   // The lane in which the job waits for a worker. It may add one.
   Result<Lane*> ready_lane(const JobRow& job);
   void set_status(JobRow& job, Status status);

@@ -83,7 +83,7 @@ Result<Outcome> Board::run(const Retry& retry) {
     if (!earlier) job->extra_bytes += kExtraRowBytes + ended.size();
     ASPEN_CHECK(object_.put(row, ended));
   }
-  join_lane(job->policy, 1);
+  state_.join_lane(job->policy, 1);
   state_.unfinished_bytes += job->payload_bytes;
   job->finished = 0;
   job->failures = job->dependencies = 0;

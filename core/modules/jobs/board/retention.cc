@@ -21,19 +21,6 @@ constexpr uint64_t kFailedPart = 4;  // of what a kind keeps, within which faile
 constexpr DurationNs kPutOffTime = 60 * kSecond;
 constexpr size_t kPurgedBytesMax = 8U << 20;  // in one entry
 
-// Rounded, so that deletions share log entries.
-Bytes expiry_from(WallNs time, const JobRow& job) {
-  return timed(next_multiple(time + job.policy.retention, kSecond), job.id);
-}
-
-uint64_t kept_size(const JobRow& job) {
-  return kStoredJobBytes + job.payload_bytes + job.extra_bytes + job.result.data.size();
-}
-
-Bytes kept_row(const JobRow& job) {
-  return codec::encode(KeptRow{job.not_before, job.policy.retention, job.dedup_id, job.blob});
-}
-
 bool is_spared(const JobRow& job, const State& state) {
   return job.needs_operator() && !job.deleting() &&
          state.count(job.status) * kept_size(job) < state.kept_bytes / kFailedPart;
@@ -49,6 +36,19 @@ bool exceeds_share(const State& state, const Object::Space& space) {
 }
 
 }  // namespace
+
+// Rounded, so that deletions share log entries.
+Bytes expiry_from(WallNs time, const JobRow& job) {
+  return timed(next_multiple(time + job.policy.retention, kSecond), job.id);
+}
+
+uint64_t kept_size(const JobRow& job) {
+  return kStoredJobBytes + job.payload_bytes + job.extra_bytes + job.result.data.size();
+}
+
+Bytes kept_row(const JobRow& job) {
+  return codec::encode(KeptRow{job.not_before, job.policy.retention, job.dedup_id, job.blob});
+}
 
 bool keeps_too_much(const State& state, const Object::Space& space) {
   return state.kept_bytes > 0 && (exceeds_share(state, space) || is_nearly_full(space));

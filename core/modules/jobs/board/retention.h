@@ -6,6 +6,11 @@
 
 namespace aspen::coord::board {
 
+// The key in Table::expiry of an ended job whose retention begins at `time`.
+Bytes expiry_from(WallNs time, const JobRow& job);
+// What it adds to State::kept_bytes.
+uint64_t kept_size(const JobRow& job);
+Bytes kept_row(const JobRow& job);
 bool keeps_too_much(const State& state, const Object::Space& space);
 
 // The deduplication ids of jobs that were deleted early.

@@ -18,6 +18,18 @@ Bytes failure_key(std::string_view kind, uint64_t id, uint32_t attempt) {
   return row_key(kind, Table::failure, sortable(id) + static_cast<char>(attempt % kFailuresMax));
 }
 
+Lane* State::find_lane(const Policy& policy) {
+  for (Lane& lane : lanes) {
+    if (lane.rank == policy.rank && lane.tags == policy.tags) return &lane;
+  }
+  return nullptr;
+}
+
+void State::join_lane(const Policy& policy, size_t count) {
+  if (find_lane(policy) == nullptr) lanes.push_back({++last_number, policy.rank, policy.tags});
+  find_lane(policy)->jobs += count;
+}
+
 uint64_t State::ready_runs() const {
   uint64_t runs = 0;
   for (const Lane& lane : lanes) runs += lane.ordered() ? lane.ready.size : 0;

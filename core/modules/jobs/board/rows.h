@@ -255,6 +255,9 @@ struct Line {
   Bytes front = {};  // no key is lower
   uint64_t size = 0;
 
+  void add(const Bytes& key) {
+    if (size++ == 0 || key < front) front = key;
+  }
   static void fields(auto& self, auto& field) {
     field("front", self.front);
     field("size", self.size);
@@ -299,6 +302,8 @@ struct State {
   bool unserved = false;  // a waiter may match a ready job
 
   uint64_t count(Status status) const { return counts[static_cast<size_t>(status)]; }
+  Lane* find_lane(const Policy& policy);
+  void join_lane(const Policy& policy, size_t count);
   // The ordered runs among the ready jobs.
   uint64_t ready_runs() const;
   // No job ever enters Status::blocked, so its total is free to hold this.

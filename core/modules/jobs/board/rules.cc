@@ -111,7 +111,7 @@ namespace aspen::coord {
 
 const Rules kJobBoardRules{board::apply_request, board::on_abandoned, board::on_due,
                            board::adds_work,     board::only_removes, board::erase_kind,
-                           board::is_empty_kind, board::shrink_kind};
+                           board::is_empty_kind, board::shrink_kind,  &board::kMending};
 
 Result<> authorize_dependencies(const crypto::Membership& who, const Step& step) {
   if (who.allow.empty() && who.scope.empty() && who.roles != 0) return {};

@@ -10,6 +10,10 @@ namespace aspen::coord {
 
 extern const Rules kJobBoardRules;
 
+namespace board {
+extern const Mending kMending;
+}
+
 // Whether the step only records successes and asks for more, while no job of its kind is ready or blocked.
 bool is_idle_worker_step(const Step& step, const Header& header);
 // For StepKind::authorize and StepKind::with_author.
