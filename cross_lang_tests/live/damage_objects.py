@@ -73,7 +73,7 @@ class Objects:
         results = []
         with store.jobs.worker("k", lambda payload: payload):
             for job_id, payload in zip(self.job_ids, self.texts["payload"], strict=True):
-                with contextlib.suppress(aspen.NotFound, aspen.JobFailed):
+                with contextlib.suppress(aspen.NotFound, aspen.RemoteError):
                     results.append(store.jobs.get(job_id).result(timeout=WAIT))
                     assert results[-1] == payload
             assert store.jobs.submit("k", "new", timeout=WAIT).result(timeout=WAIT) == "new"
