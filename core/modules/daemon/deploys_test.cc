@@ -152,7 +152,7 @@ TEST_F(Deploys, AnIdleDaemonIsSavedByEachVersion) {
       EXPECT_EQ(host.program->restored_version, version - 1);
     }
     retire(host);
-    ASSERT_TRUE(eventually([&] { return host.program->last_control == EventKind::shutdown; }));
+    ASSERT_TRUE(eventually([&] { return host.program->objects == 0; }));  // it is saved first
   }
 }
 
