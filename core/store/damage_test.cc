@@ -216,7 +216,7 @@ TEST_F(StoreDamage, ATableWithoutItsIndexKeepsItsIntactBlocks) {
   std::filesystem::resize_file(table, std::filesystem::file_size(table) - 1);
   EXPECT_EQ(count_new_rows(), kRowsOfTable);
   std::filesystem::resize_file(table, std::filesystem::file_size(table) / 2);
-  EXPECT_NEAR(count_new_rows(), kRowsOfTable / 2, 20);
+  EXPECT_NEAR(count_new_rows(), kRowsOfTable / 2.0, 20);
   spoil(value(1100));
   EXPECT_NEAR(count_new_rows(), 90, 10);
 }
