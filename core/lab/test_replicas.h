@@ -4,6 +4,7 @@
 // members 1 to 3, and member 4 is spare. So no fault of the object's members touches the default store.
 #pragma once
 
+#include <fmt/ranges.h>
 #include <gmock/gmock.h>
 
 #include "core/lab/operations/part.h"

@@ -38,6 +38,7 @@
 //   refuse FILTER         the stream has no room for these appends
 //   unreachable N M       N's connection to M broke
 //   status, log N, disk N, progress N
+#include <fmt/ranges.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -1,6 +1,7 @@
 #include "core/lab/exploration/explore.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cstring>

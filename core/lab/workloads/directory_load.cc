@@ -1,5 +1,7 @@
 #include "core/lab/workloads/directory_load.h"
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
 
 #include "core/kv/tuple.h"
