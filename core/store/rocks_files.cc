@@ -479,8 +479,8 @@ Result<> RocksFiles::add_file(const Layer& layer) {
     ASPEN_CHECK(check(goes ? file.Delete(slice(row.key())) : file.Put(slice(row.key()), slice(value))));
   }
   ASPEN_CHECK(values.sync());
-  rocksdb::ExternalSstFileInfo written;
-  ASPEN_CHECK(check(file.Finish(&written)));
+  // Asked for the file's description, RocksDB 9.10 asserts that no key is empty.
+  ASPEN_CHECK(check(file.Finish()));
   rocksdb::IngestExternalFileOptions options;
   options.move_files = true;
   options.write_global_seqno = false;
@@ -491,7 +491,7 @@ Result<> RocksFiles::add_file(const Layer& layer) {
   const KeptTables kept;
   ASPEN_CHECK(check(db_->IngestExternalFile(paths, options)));
   values_->list(std::exchange(unlisted_values_, {}));
-  space_.added({.bytes = written.file_size, .erased = erased_rows});
+  space_.added({.bytes = file.FileSize(), .erased = erased_rows});
   return {};
 }
 
