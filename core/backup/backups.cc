@@ -227,8 +227,8 @@ rt::Task<Result<>> Backups::fix_moment(rt::Cx& cx, Copy& copy, bool stale) {
       copy.consistent = current && !doubtful;
       co_return Result<>();
     }
-    const Result<> slept =
-        cx.now() < until ? co_await cx.sleep(kCutPause) : fail(Code::DEADLINE_EXCEEDED, "");
+    Result<> slept = fail(Code::DEADLINE_EXCEEDED, "");
+    if (cx.now() < until) slept = co_await cx.sleep(kCutPause);
     if (slept) continue;
     co_return fail(
         slept.error().code,

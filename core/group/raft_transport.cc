@@ -168,7 +168,8 @@ rt::Task<Result<>> RaftTransport::transfer(rt::Cx& cx, NodeId node, raft::Messag
   if (sent) {
     auto heard = co_await answer->begin.recv(cx);
     Result<uint64_t> begin = heard ? *heard : std::unexpected(heard.error());
-    sent = begin ? co_await go_to(cx, source, *begin) : Result<>(std::unexpected(begin.error()));
+    if (!begin) sent = std::unexpected(begin.error());
+    if (begin) sent = co_await go_to(cx, source, *begin);
   }
   for (size_t chunks = 0; sent && answer->open && !answer->verdict.has_value(); ++chunks) {
     if (chunks == chunks_max) sent = fail(Code::CANCELLED, "cut short after {} chunks", chunks);

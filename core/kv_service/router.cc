@@ -425,8 +425,12 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
     if (target != self_ && target != leader_) winner = co_await race(cx, target);
     if (winner) target = *winner;
     const TimeNs asked_at = cx.now();
-    Response response =
-        winner ? co_await ask(cx, target, request, patience, reached, traffic) : unsent(winner.error());
+    Response response;
+    if (winner) {
+      response = co_await ask(cx, target, request, patience, reached, traffic);
+    } else {
+      response = unsent(winner.error());
+    }
     if (response.body) {
       bool leads = only_the_leader_answers(request.kind) && !(reads_here_ && reads_keys(request.kind));
       if (!request.freshness.stale() && leads && !leader_) leader_ = target;

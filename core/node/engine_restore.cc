@@ -58,7 +58,8 @@ rt::Task<Result<>> Engine::choose_restorer(rt::Cx& cx) {
   ASPEN_CO_TRY(const Forming::Peers members, co_await forming_->settle(cx));
   for (const crypto::TicketPeer& member : members) router_->learn(member.node, member.address);
   has_formed_ = members.empty();
-  co_return has_formed_ ? co_await check_backup(cx) : Result<>();
+  if (!has_formed_) co_return Result<>();
+  co_return co_await check_backup(cx);
 }
 
 rt::Task<Result<>> Engine::check_backup(rt::Cx& cx) {

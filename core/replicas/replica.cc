@@ -63,7 +63,10 @@ rt::Task<Result<>> Replica::interruptibly(rt::Cx& cx, module::Ordered<> body) {
 rt::Task<Result<>> Replica::run(rt::Cx& cx) {
   while (!stopping_ && phase_ != State::ended) {
     interrupted_ = false;
-    phase_ = after(phase_, retired_ && phase_ != State::deleting ? Event::deleted : co_await work(cx));
+    const State phase = phase_;
+    Event event = Event::deleted;
+    if (!retired_ || phase == State::deleting) event = co_await work(cx);
+    phase_ = after(phase, event);
   }
   co_return Result<>();
 }

@@ -59,7 +59,8 @@ bool Console::await_health() {
       insist(kHealthIsTrue, "health --strict", [this](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
         const Moment asked = application.now();
         ASPEN_CO_CHECK(co_await require_health(cx, at));
-        co_return at.dead() ? Result<>() : co_await application.check_copies(cx, at, asked);
+        if (at.dead()) co_return Result<>();
+        co_return co_await application.check_copies(cx, at, asked);
       });
   cluster.renew_ticket();
   return healthy;

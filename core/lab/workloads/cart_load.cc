@@ -100,7 +100,8 @@ void CartLoad::visit(Random& random) {
   lab::visit(world_, cluster_, random, "cart user", [this](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
     if (at.dead() || stopped_) co_return Result<>();
     const bool adds = at.random.chance(0.7), is_broken = at.random.chance(0.1);
-    const Result<> done = adds ? co_await add_items(cx, at) : co_await serve_carts(cx, at, is_broken);
+    auto work = adds ? add_items(cx, at) : serve_carts(cx, at, is_broken);
+    const Result<> done = co_await std::move(work);
     if (done || at.dead() || is_circumstance(done.error())) co_return done;
     if (done.error().code != code::FENCED && done.error().code != Code::UNSUPPORTED)
       world_.violate("carts end", done.error().to_string());

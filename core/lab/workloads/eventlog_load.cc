@@ -126,8 +126,8 @@ rt::Task<Result<>> EventLogLoad::act(rt::Cx& cx, Visit at, Log& log) {
     // A producer that has restarted, perhaps elsewhere, sends a batch again.
     const size_t number = appends_.size() - 1 - at.random.below(std::min<size_t>(appends_.size(), 20));
     const Append& earlier = appends_[number];
-    co_return earlier.options.producer.empty() || earlier.log != &log ? Result<>()
-                                                                      : co_await send(cx, at, number);
+    if (earlier.options.producer.empty() || earlier.log != &log) co_return Result<>();
+    co_return co_await send(cx, at, number);
   }
   if (choice < 0.85) co_return co_await read(cx, at, log, {.offset = somewhere});
   if (choice < 0.92) co_return co_await read(cx, at, log, {.from = From::end, .follow = true});

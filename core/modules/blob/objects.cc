@@ -220,7 +220,8 @@ rt::Task<Result<>> ObjectSweeper::sweep(rt::Cx& cx, Pass& pass) {
         ASPEN_CO_CHECK(
             co_await write_rows(cx, parts_, {.then = {{.key = stored.key, .value = codec::encode(row)}}}));
       if (!entry->pinned(parts_.wall_now())) continue;
-      const Result<> checked = pass.failures.contains(store) ? Result<>() : co_await check(cx, pass, *entry);
+      Result<> checked;
+      if (!pass.failures.contains(store)) checked = co_await check(cx, pass, *entry);
       if (!checked) pass.failures[store] = checked.error().message;
       if (pass.failures.contains(store))
         pass.troubles.lacking.add(row.digest, "is out of reach: " + pass.failures.at(store));

@@ -20,7 +20,8 @@ constexpr uint32_t kStateAloneVersion = 5;
 }  // namespace
 
 rt::Task<Result<>> Replica::await_work(rt::Cx& cx) {
-  co_return is_quiet() ? co_await upkeep_.wait(cx) : Result<>();
+  if (!is_quiet()) co_return Result<>();
+  co_return co_await upkeep_.wait(cx);
 }
 
 rt::Task<Result<>> Replica::keep_up(rt::Cx& cx) {
@@ -31,7 +32,8 @@ rt::Task<Result<>> Replica::keep_up(rt::Cx& cx) {
   if (!entry_.durable && (members.empty() || (lacks_leader() && std::ranges::any_of(members, is_gone)))) {
     const replicas::Entry entry = entry_;
     ASPEN_CO_TRY(const bool lost, co_await is_lost(cx));
-    co_return lost ? co_await host_.take_over(cx, entry) : Result<>();
+    if (!lost) co_return Result<>();
+    co_return co_await host_.take_over(cx, entry);
   }
   lost_since_ = kNever;
   if (const StoragePtr storage = storage_;

@@ -50,7 +50,9 @@ Result<module::Ordered<board::Outcome>> Jobs::submit_addressed(const std::string
       const board::JobRef holder{kind, outcome.first_id};
       const Result<> ended = co_await module::within(
           cx, kHolderRecheckTime, [&](rt::Cx& task) { return await_holder(task, *context_.store, holder); });
-      Result<> ready = ended ? cx.checkpoint() : co_await cx.sleep(kRetryPause);
+      Result<> ready;
+      if (ended) ready = cx.checkpoint();
+      if (!ended) ready = co_await cx.sleep(kRetryPause);
       if (!ready) {
         co_return std::unexpected(
             Error(ready.error().code, Applied::NO,

@@ -170,9 +170,12 @@ class JobKeeper::Kept {
     if (daemon::is_adopted_job(record)) co_return co_await commit(cx, edit);
     Result<board::Submit> submit = co_await submission(cx, record);
     if (submit) submit->dedup_id = dedup_id(tie);
-    const Result<Next> sent =
-        submit ? co_await commit(cx, edit.add(job_step(tie.kind, *std::move(submit), true)))
-               : std::unexpected(submit.error());
+    Result<Next> sent = Next::rest;
+    if (submit) {
+      sent = co_await commit(cx, edit.add(job_step(tie.kind, *std::move(submit), true)));
+    } else {
+      sent = std::unexpected(submit.error());
+    }
     if (sent || cx.cancelled() || sent.error().retryable() || sent.error().applied == Applied::MAYBE)
       co_return sent;
     end_record(record, ExitKind::error, "it cannot be submitted: " + sent.error().message);
@@ -231,7 +234,8 @@ class JobKeeper::Kept {
   }
 
   rt::Task<Result<Next>> tidy(rt::Cx& cx, Stored stored, bool is_job) {
-    if (is_job) co_return is_unwatched(stored) ? co_await release(cx, stored) : Next::rest;
+    if (is_job && is_unwatched(stored)) co_return co_await release(cx, stored);
+    if (is_job) co_return Next::rest;
     if (stored.life != 0 && !stored.exists() && !stored.owner)
       ASPEN_CO_CHECK(co_await keeper_.services_.storage(name_).erase(cx, stored.revision));
     co_return Next::rest;

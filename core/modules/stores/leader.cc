@@ -26,8 +26,12 @@ rt::Task<Result<>> Replica::keep_up(rt::Cx& cx) {
     co_return Result<>();
   }
   const Result<> watched = watch_outbox();
-  const Result<> revoked = watched ? co_await inherit_revocations(cx) : watched;
-  const Result<> cordoned = watched ? co_await inherit_cordons(cx) : watched;
+  Result<> revoked = watched;
+  Result<> cordoned = watched;
+  if (watched) {
+    revoked = co_await inherit_revocations(cx);
+    cordoned = co_await inherit_cordons(cx);
+  }
   // The next read of the damage may stop this replica, and a group of two needs its vote to replace it.
   const Result<>& read = revoked ? cordoned : revoked;
   if (!read && read.error().code == Code::CORRUPT && serving_ &&

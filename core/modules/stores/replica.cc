@@ -174,7 +174,8 @@ rt::Task<Result<uint64_t>> Replica::verify(rt::Cx& cx, uint64_t from) {
 rt::Task<Result<>> Replica::forbid_founding(rt::Cx& cx) {
   replicas::Entry next = entry_;
   const auto is_self = [this](const raft::Member& one) { return one.node == context_.identity.id(); };
-  co_return std::erase_if(next.founders.members, is_self) > 0 ? co_await host_.store(cx, next) : Result<>();
+  if (std::erase_if(next.founders.members, is_self) == 0) co_return Result<>();
+  co_return co_await host_.store(cx, next);
 }
 
 void Replica::accept(net::Stream& stream) {

@@ -61,8 +61,12 @@ rt::Task<Result<std::vector<Action>>> Run::await_actions(rt::Cx& cx) {
     if (fenced_) break;
     if (!actions.empty()) co_return actions;
     attended_ = true;
-    const Result<> woken =
-        wake_at == kNever ? co_await changed_.wait(cx) : co_await module::wait_until(cx, changed_, wake_at);
+    Result<> woken;
+    if (wake_at == kNever) {
+      woken = co_await changed_.wait(cx);
+    } else {
+      woken = co_await module::wait_until(cx, changed_, wake_at);
+    }
     attended_ = false;
     ASPEN_CO_CHECK(woken);
   }
