@@ -22,6 +22,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
 else()
   # GCC takes the sources of a unity batch for headers.
   target_compile_options(aspen_options INTERFACE -Wno-missing-field-initializers $<$<COMPILE_LANGUAGE:CXX>:-Wno-subobject-linkage>)
+  # Below -O2, each co_await that ends at once would otherwise leave a frame on the stack.
+  target_compile_options(aspen_options INTERFACE -foptimize-sibling-calls)
 endif()
 if(fmt_VERSION VERSION_GREATER_EQUAL 12)  # it deprecates the only way in which fmt 9 reads a checked format string
   target_compile_definitions(aspen_options INTERFACE FMT_DEPRECATED=)
