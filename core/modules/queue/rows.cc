@@ -15,10 +15,6 @@ Bytes row_key(std::string_view name, uint64_t generation, Table table, BytesView
   return key;
 }
 
-Bytes timer_of(WallNs time, uint64_t id, BytesView dedup_id) {
-  return (sortable(static_cast<uint64_t>(time)) + sortable(id)).append(dedup_id);
-}
-
 Result<State> decode_state(BytesView bytes) {
   return bytes.empty() ? State{} : codec::decode<State>(bytes, "queue state");
 }

@@ -28,7 +28,9 @@ enum class Table : char {
 Bytes generation_prefix(std::string_view name, uint64_t generation);
 Bytes row_key(std::string_view name, uint64_t generation, Table table, BytesView rest = {});
 // Within Table::timer.
-Bytes timer_of(WallNs time, uint64_t id, BytesView dedup_id = {});
+inline Bytes timer_of(WallNs time, uint64_t id, BytesView dedup_id = {}) {
+  return (sortable(static_cast<uint64_t>(time)) + sortable(id)).append(dedup_id);
+}
 
 struct List {
   static constexpr uint64_t kKind = 11;
