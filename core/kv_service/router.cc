@@ -243,7 +243,10 @@ rt::Task<Result<net::Connection*>> Router::connection(rt::Cx& cx, NodeId node) {
 std::string Router::describe(const NodeId& node) const {
   auto it = peers_.find(node);
   if (it == peers_.end()) return node == self_ ? "this node" : node.short_string();
-  return fmt::format("{} at {}", node.short_string(), it->second.address);
+  const net::Paths* paths = endpoint_ != nullptr ? endpoint_->paths() : nullptr;
+  const std::string problem = paths != nullptr ? paths->send_problem(node) : "";
+  return fmt::format("{} at {}{}", node.short_string(), it->second.address,
+                     problem.empty() ? "" : " (" + problem + ")");
 }
 
 // --- one question to one member ---

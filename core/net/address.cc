@@ -44,6 +44,12 @@ uint16_t Address::port() const {
   return ntohs(family() == AF_INET ? storage_.in.sin_port : storage_.in6.sin6_port);
 }
 
+Address Address::with_port(uint16_t port) const {
+  Address out = *this;
+  (family() == AF_INET ? out.storage_.in.sin_port : out.storage_.in6.sin6_port) = htons(port);
+  return out;
+}
+
 bool Address::is_wildcard() const {
   if (family() == AF_INET) return storage_.in.sin_addr.s_addr == INADDR_ANY;
   return IN6_IS_ADDR_UNSPECIFIED(&storage_.in6.sin6_addr);

@@ -30,6 +30,7 @@ class Address {
 
   int family() const { return storage_.any.sa_family; }
   uint16_t port() const;
+  Address with_port(uint16_t port) const;
   // 0.0.0.0 or [::].
   bool is_wildcard() const;
   const sockaddr* data() const { return &storage_.any; }

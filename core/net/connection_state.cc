@@ -23,12 +23,12 @@ Endpoint& ConnectionState::endpoint() {
 
 std::string ConnectionState::remote_address() const {
   if (current_phase == ConnectionPhase::connecting || link == nullptr) return address;
-  return link->relayed() || link->tunnelled() ? "" : link->where();
+  return link->path().relayed() || link->path().tunnelled() ? "" : link->where();
 }
 
 const char* ConnectionState::path() const {
-  if (link->relayed()) return "relayed";
-  return link->tunnelled() ? "tcp" : "direct";
+  if (link->path().relayed()) return "relayed";
+  return link->path().tunnelled() ? "tcp" : "direct";
 }
 
 std::optional<uint32_t> ConnectionState::version(uint64_t subprotocol) const {

@@ -34,6 +34,7 @@ struct DialRace {
   std::set<std::string> dialed;     // numeric addresses
   std::vector<Link*> links;
   std::optional<Error> failure;
+  std::string send_problem;  // of a handshake that has failed
   Relays relays = Relays::untried;
 };
 
@@ -49,7 +50,7 @@ struct ConnectionState final : Connection {
   std::string remote_address() const override;
   const char* path() const override;
   DurationNs round_trip() const override { return connected() ? link->round_trip() : 0; }
-  size_t window_bytes() const override { return connected() ? link->window_bytes() : 0; }
+  size_t window_bytes() const override { return connected() ? link->path().window_bytes() : 0; }
   LivenessDetector* detector() const override { return connected() ? &link->liveness() : nullptr; }
   std::optional<uint32_t> version(uint64_t subprotocol) const override;
   Result<Stream*> open_stream(uint64_t subprotocol) override;

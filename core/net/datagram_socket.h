@@ -10,12 +10,25 @@
 #include <functional>
 
 #include "core/base/bytes.h"
+#include "core/base/time.h"
 #include "core/net/address.h"
 
 namespace aspen::net {
 
 // The largest UDP payload sent to another host, unless the path has jumbo frames.
 inline constexpr size_t kPacketBytesMax = 1452;
+
+// What a socket asks for in each direction. Linux caps it at net.core.rmem_max and wmem_max, and then doubles
+// it for its own overhead.
+inline constexpr int kSocketBufferBytes = 4 << 20;
+
+struct SocketStatus {
+  size_t receive_buffer_bytes = 0;  // as the system reports them
+  size_t send_buffer_bytes = 0;
+  size_t descriptors = 0;
+  uint64_t receive_drops = 0;  // packets, or merged runs of them
+  uint64_t send_drops = 0;
+};
 
 class Tunnels;
 
@@ -25,7 +38,7 @@ class DatagramSocket {
 
   virtual ~DatagramSocket() = default;
   virtual Address local_address() const = 0;
-  // For a socket on a wildcard address, those of the host's interfaces.
+  // For a socket on a wildcard address, those of the host's interfaces, the most useful first.
   virtual std::vector<Address> local_addresses() const { return {local_address()}; }
   // False when no packet of this socket can go there: another address family.
   virtual bool reaches(const Address& to) const = 0;
@@ -36,7 +49,7 @@ class DatagramSocket {
   // Whether it is on this host or on an attached subnet, so that no router is in between.
   virtual bool is_neighbour(const Address& /*to*/) const { return false; }
 
-  // Who is told that receive() has something, and that a blocked socket takes packets again. Set once.
+  // Who is told that receive() has something, and that a blocked() peer may be free again. Set once.
   // Never called from inside another method of this class.
   virtual void set_callbacks(std::function<void()> readable, std::function<void()> writable) = 0;
 
@@ -50,13 +63,19 @@ class DatagramSocket {
   // The same from `source`, an earlier result of arrived_at(). With an empty one the system chooses.
   virtual void commit_from(size_t size, const Address& to, const Address& /*source*/) { commit(size, to); }
   virtual void flush() = 0;
-  // The system's buffer is full: what was committed waits, and more is better made after `writable`.
-  virtual bool blocked() const = 0;
+  // The queue towards this peer is full: what was committed waits, and more is better made after `writable`.
+  virtual bool blocked(const Address& /*to*/) const { return false; }
+  // The errno of the last send to there that has failed since then, or 0.
+  virtual int send_error(const Address& /*to*/, TimeNs /*since*/) const { return 0; }
+  // Another local port, opened in the last seconds, for the `source` of commit_from(). It stays open while it
+  // is used. 0 if there is none.
+  virtual uint16_t spare_port() { return 0; }
+  virtual SocketStatus status() const { return {}; }
 
   // Hands over packets that have arrived, a bounded number. `readable` is called again while there are more.
   virtual void receive(const Receive& packet) = 0;
   // During receive(): the local host that the packet was sent to, from which its sender expects the answer.
-  // Empty if the socket has only one.
+  // Empty if the socket has only one. The port is 0 unless it is a spare one.
   virtual Address arrived_at() const { return {}; }
 
   virtual Tunnels* tunnels() { return nullptr; }

@@ -3,6 +3,8 @@
 
 #include <list>
 
+#include "core/net/paths.h"
+#include "core/net/shortest_round_trip.h"
 #include "core/net/simulated_network.h"
 #include "core/net/test_node.h"
 #include "core/net/window.h"
@@ -22,6 +24,10 @@ class DistanceTest : public testing::Test {
     b_.open(executor_, network_.open("10.0.0.2:1"));
     connection_ = a_.connect(b_);
     ASSERT_TRUE(run_until(executor_, env_, [&] { return a_.sees(b_) && b_.sees(a_); }, 10 * kSecond));
+  }
+  void lengthen(DurationNs round_trip) {
+    round_trip_ = network_.faults.queue_time = round_trip;
+    network_.faults.delay_min = network_.faults.delay_max = round_trip / 2;
   }
   void start_bulk(size_t streams, size_t buffered) {
     while (bulk_.size() < streams) bulk_.push_back(connection_->open_stream(kSink).value());
@@ -83,6 +89,52 @@ TEST_F(DistanceTest, ASmallFramePassesBulkData) {
   start_bulk(100, 64u << 10);
   run(30 * round_trip_, [] { return false; });
   EXPECT_LT(slowest_echo(), 2.5);  // the path's queue adds up to one
+}
+
+TEST_F(DistanceTest, FillsAPathThatHasGrownLonger) {
+  connect(20e6, kMillisecond, 0);
+  start_bulk(1, 16u << 20);
+  run(100 * kMillisecond, [] { return false; });
+  lengthen(80 * kMillisecond);
+  run(600 * kMillisecond, [] { return false; });
+  EXPECT_GT(utilization(10), 0.8);  // which needs a window of over 1 MiB
+}
+
+TEST_F(DistanceTest, AMoveStartsTheEstimatesAfresh) {
+  connect(20e6, 20 * kMillisecond, 0);
+  start_bulk(1, 16u << 20);
+  ASSERT_GT(utilization(5), 0.8);
+  const Address other = *Address::parse("10.0.0.3:1");
+  size_t moved_bytes = 0;
+  network_.tap = [&](const Address& from, const Address& to, const Bytes& packet) {
+    if (to != other) return;
+    moved_bytes += packet.size();
+    network_.inject(from, *Address::parse(b_.address), packet);
+  };
+  a_.endpoint->paths()->set_route({.peer = b_.id(), .address = other});
+  run(round_trip_ - kMillisecond, [] { return false; });
+  EXPECT_LT(moved_bytes, 20'000u);  // the initial window
+  run(10 * round_trip_, [] { return false; });
+  EXPECT_GT(moved_bytes, 1'000'000u);
+  network_.tap = {};
+}
+
+TEST(ShortestRoundTripTest, ExpiresOnlyIfItStaysOutOfReachAndThenRarely) {
+  ShortestRoundTrip shortest;
+  TimeNs now = kSecond;
+  const auto expiries = [&](DurationNs sample, DurationNs time) {
+    int count = 0;
+    for (const TimeNs end = now + time; now < end; now += 10 * kMillisecond)
+      count += shortest.add(sample, now) ? 1 : 0;
+    return count;
+  };
+  EXPECT_EQ(expiries(10 * kMillisecond, kSecond) + expiries(30 * kMillisecond, 60 * kSecond), 0);
+  EXPECT_EQ(expiries(kSecond, 400 * kMillisecond) + expiries(30 * kMillisecond, kSecond), 0);
+  EXPECT_EQ(shortest.value(), 10 * kMillisecond);
+  EXPECT_EQ(expiries(80 * kMillisecond, kSecond), 1);
+  EXPECT_EQ(shortest.value(), 80 * kMillisecond);
+  EXPECT_EQ(expiries(kMillisecond, kSecond) + expiries(80 * kMillisecond, 8 * kSecond), 0);
+  EXPECT_EQ(expiries(80 * kMillisecond, kSecond), 1);
 }
 
 TEST(WindowGrowthTest, StaysWithinTheBudgetAndShrinksWithTheRate) {

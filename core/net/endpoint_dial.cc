@@ -81,7 +81,8 @@ Result<> EndpointImpl::dial(ConnectionState& state, const Address& address) {
   DialRace& race = state.race;
   if (race.dialed.size() >= kDialAddressesMax || !race.dialed.insert(text).second) return {};
   // The connection's pings go there anyway, and another node would have answered them with a reset.
-  if (state.connected() && state.link->goes_to(address) && std::erase(strangers_, address) == 0) return {};
+  if (state.connected() && state.link->path().goes_to(address) && std::erase(strangers_, address) == 0)
+    return {};
   ASPEN_TRY(std::unique_ptr<Link> link, Link::dial(context_, address, state.peer_id));
   link->connection = &state;
   std::erase(state.dialed_addresses, address);
@@ -114,8 +115,9 @@ void EndpointImpl::handshake_failed(ConnectionState& state, Link& link) {
   link.connection = nullptr;
   std::erase(state.race.links, &link);
   state.race.failure = link.why();
+  if (state.race.send_problem.empty()) state.race.send_problem = link.send_problem();
   if (state.connected() && link.why().code == Code::WRONG_PEER && !state.link->closed()) {
-    if (state.link->goes_to(link.remote())) state.detector()->refused();
+    if (state.link->path().goes_to(link.remote())) state.detector()->refused();
     if (!state.race.open()) state.detector()->fail_dial(link.why());
   }
   end_if_lost(state);

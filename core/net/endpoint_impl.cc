@@ -59,7 +59,9 @@ void EndpointImpl::start() {
       if (accepts_.packets() - before < AcceptQueue::kBusyPackets) break;
     }
   };
-  auto writable = [this] { executor_.at_turn_end(flush_); };
+  auto writable = [this] {
+    while (Link* link = blocked_.pop_front()) link_dirty(*link);
+  };
   socket_->set_callbacks(readable, writable);
   socket_->on_refusal(std::bind_front(&EndpointImpl::receive_refusal, this));
 }
@@ -103,8 +105,10 @@ void EndpointImpl::receive(const Address& from, BytesView packet, TimeNs now) {
   }
   if (status != 0) return;  // not QUIC
   if (auto found = cids_.find(as_bytes(header.dcid, header.dcidlen)); found != cids_.end()) {
-    found->second->receive(arriving_ != nullptr ? found->second->remote() : from, packet, now);
-    return;
+    Link& link = *found->second;
+    if (arriving_ != nullptr) return link.receive(link.remote(), packet, now);
+    if (link.path().tries_ports() && link.path().goes_to(from)) link.keep_port(socket_->arrived_at().port());
+    return link.receive(from, packet, now);
   }
   if (packet.starts_with(kRawPrefix)) {
     if (path_owner_ == nullptr || arriving_ != nullptr) return;
@@ -139,7 +143,7 @@ void EndpointImpl::receive_unknown(const Address& from, BytesView packet, const 
 void EndpointImpl::receive_refusal(const Address& to, BytesView packet) {
   if (!has_short_header(packet)) return;
   for (const auto& [age, link] : links_) {
-    if (link->has_sent(packet) && link->goes_to(to)) return link->liveness().refused();
+    if (link->has_sent(packet) && link->path().goes_to(to)) return link->liveness().refused();
   }
 }
 
@@ -185,14 +189,14 @@ void EndpointImpl::begin_handshake(const Initial& initial) {
   ngtcp2_pkt_hd header;
   if (closing_ || stopped_ || ngtcp2_accept(&header, byte_data(initial.packet), initial.packet.size()) != 0)
     return;
-  Result<std::unique_ptr<Link>> made = Link::accept(context_, initial.from, header, initial.original,
-                                                    initial.route ? &*initial.route : nullptr);
+  Result<std::unique_ptr<Link>> made =
+      Link::accept(context_, initial.from, initial.arrived_at, header, initial.original,
+                   initial.route ? &*initial.route : nullptr);
   if (!made) {
     log(LogLevel::error, "net: {}", made.error().to_string());
     return;
   }
   Link& link = adopt(*std::move(made));
-  link.source = initial.arrived_at;
   link.counted = true;
   ++half_open_;
   link.receive(initial.from, initial.packet, executor_.env().now());
@@ -214,7 +218,7 @@ void EndpointImpl::no_longer_half_open(Link& link) {
 void EndpointImpl::link_dirty(Link& link) {
   rt::ListNode<LinkDirtyTag>& node = link;
   if (!node.linked()) dirty_.push_back(link);
-  if (!socket_->blocked()) executor_.at_turn_end(flush_);
+  executor_.at_turn_end(flush_);
 }
 
 void EndpointImpl::link_ready(Link& link) {
@@ -224,7 +228,6 @@ void EndpointImpl::link_ready(Link& link) {
 }
 
 void EndpointImpl::flush() {
-  if (socket_->blocked()) return;  // `writable` calls again
   flush_links();
   // Relayed packets now wait in the connections to their relays.
   if (std::exchange(relayed_in_flush_, false)) flush_links();
@@ -236,7 +239,12 @@ void EndpointImpl::flush_links() {
   rt::List<Link, LinkDirtyTag> batch;
   while (Link* link = dirty_.pop_front()) batch.push_back(*link);
   while (Link* link = batch.pop_front()) {
-    if (ASPEN_BUGGIFY("net-flush-later") || link->flush(*socket_, now)) link_dirty(*link);
+    if (!ASPEN_BUGGIFY("net-flush-later") && !link->flush(now)) continue;
+    if (!link->blocked()) {
+      link_dirty(*link);
+    } else if (const rt::ListNode<LinkBlockedTag>& node = *link; !node.linked()) {
+      blocked_.push_back(*link);
+    }
   }
 }
 
@@ -269,14 +277,9 @@ void EndpointImpl::reap() {
 
 void EndpointImpl::link_closed(Link& link, Bytes packet) {
   no_longer_half_open(link);
-  Address remote = link.remote();
   std::vector<Bytes> cids = link.cids();
   for (const Bytes& cid : cids) remove_cid(cid);
-  if (link.route() != nullptr) {
-    send_routed(*link.route(), packet);
-  } else {
-    send(byte_data(packet), packet.size(), remote, link.source);
-  }
+  send_routed(link.path().route(), packet);
   closed_links_.add(std::move(cids), std::move(packet), executor_.env().now());
   ConnectionState* state = link.connection;
   if (state == nullptr) return;

@@ -58,6 +58,8 @@ class EndpointImpl final : public LinkOwner, public Paths, public std::enable_sh
   std::string describe_tunnels() override {
     return path_owner_ != nullptr ? path_owner_->describe_tunnels() : "";
   }
+  SocketStatus socket_status() const override { return socket_->status(); }
+  std::string send_problem(const NodeId& peer) const override;
   void end_handshakes(const Address& tunnel) override;
   std::vector<Address> dialed_addresses(const NodeId& peer) const override {
     return peers_.at(peer)->dialed_addresses;
@@ -201,6 +203,7 @@ class EndpointImpl final : public LinkOwner, public Paths, public std::enable_sh
 
   rt::List<Link, LinkReadyTag> ready_;
   rt::List<Link, LinkDirtyTag> dirty_;
+  rt::List<Link, LinkBlockedTag> blocked_;  // until the socket is writable
   Deliver deliver_{*this};
   rt::Deferred flush_{[this] { flush(); }};
 };

@@ -42,7 +42,7 @@ void EndpointImpl::dial_via(const Route& route) {
   if (known == peers_.end() || !known->second->race.open()) return;
   ConnectionState& state = *known->second;
   const auto in_same_tunnel = [&](const Link* one) {
-    return one->tunnelled() && one->route()->address == route.address;
+    return one->path().tunnelled() && one->route()->address == route.address;
   };
   if (std::ranges::any_of(state.race.links, in_same_tunnel)) return;
   Result<std::unique_ptr<Link>> link = Link::dial(context_, made_up_address(route), route.peer, &route);
@@ -54,7 +54,8 @@ void EndpointImpl::dial_via(const Route& route) {
 
 void EndpointImpl::end_handshakes(const Address& tunnel) {
   for (const auto& [age, link] : links_) {
-    if (link->phase() < LinkPhase::established && link->tunnelled() && link->route()->address == tunnel)
+    if (link->phase() < LinkPhase::established && link->path().tunnelled() &&
+        link->route()->address == tunnel)
       link->close(Error(Code::UNAVAILABLE, "the handshake lost its tunnel"), to_wire(Code::UNAVAILABLE), {});
   }
 }
@@ -94,9 +95,22 @@ void EndpointImpl::link_liveness(Link& link) {
   if (path_owner_ != nullptr) path_owner_->liveness_changed(*link.connection);
 }
 
+std::string EndpointImpl::send_problem(const NodeId& peer) const {
+  const auto known = peers_.find(peer);
+  if (known == peers_.end()) return {};
+  const ConnectionState& state = *known->second;
+  if (state.link != nullptr) return state.link->send_problem();
+  for (const Link* link : state.race.links) {
+    if (std::string problem = link->send_problem(); !problem.empty()) return problem;
+  }
+  return state.race.send_problem;
+}
+
 std::string EndpointImpl::describe_paths(const ConnectionState& state) {
-  if (path_owner_ == nullptr) return {};
-  std::string text = "; paths tried: ";
+  std::string text = send_problem(state.peer_id);
+  if (!text.empty()) text.insert(0, "; ");
+  if (path_owner_ == nullptr) return text;
+  text += "; paths tried: ";
   for (const std::string& address : state.race.dialed) text += address + ", ";
   return text + path_owner_->describe_dial(state.peer_id);
 }

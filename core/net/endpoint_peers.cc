@@ -112,7 +112,7 @@ void EndpointImpl::link_hello(Link& link, Bytes frame) {
   if (!link.dialed() && !failed_.allows(link.peer()->to_string(), executor_.now())) {
     return refuse(link, Error(Code::OVERLOADED, "too many failed connection attempts; try again later"));
   }
-  if (link.relayed() && link.route()->peer != *link.peer()) {
+  if (link.path().relayed() && link.route()->peer != *link.peer()) {
     return refuse(link, Error(Code::WRONG_PEER, "the relay named another node as the sender"));
   }
   Result<Hello> hello = decode_hello(frame);
@@ -292,7 +292,7 @@ void EndpointImpl::close(Code code, std::string_view reason, std::function<void(
     closing_ = true;
     // Relayed peers are told first, while the connections to their relays are open.
     for (Connection* connection : connections()) {
-      if (link_to(connection->peer()).relayed()) connection->close(code, reason);
+      if (link_to(connection->peer()).path().relayed()) connection->close(code, reason);
     }
     if (relayed_in_flush_) flush();
     while (!peers_.empty()) close_connection(*peers_.begin()->second, code, reason);

@@ -180,7 +180,6 @@ class Killable final : public DatagramSocket {
   void flush() override {
     if (inner_) inner_->flush();
   }
-  bool blocked() const override { return inner_ && inner_->blocked(); }
   void receive(const Receive& packet) override {
     if (inner_) inner_->receive(packet);
   }

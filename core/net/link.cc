@@ -5,17 +5,29 @@
 #include "core/base/buggify.h"
 #include "core/base/limits.h"
 #include "core/net/connection_state.h"
+#include "core/net/failed_attempts.h"
 #include "core/net/limits.h"
 #include "core/net/quic.h"
 namespace aspen::net {
+namespace {
 
-Link::Link(const LinkContext& context, bool dialed, const Address& remote, const Route* route)
+// After this time, a dial also tries from another port. A dialer that the peer slows down waits for less.
+constexpr DurationNs kOwnPortTime = 2 * FailedAttempts::kPeriod;
+
+Path first_path(const LinkContext& context, const Address& remote, const Address& source,
+                const Route* route) {
+  return route != nullptr ? Path::routed(context.socket, *route)
+                          : Path::direct(context.socket, remote, source);
+}
+
+}  // namespace
+
+Link::Link(const LinkContext& context, bool dialed, const Address& remote, Path path)
     : context_(context),
       dialed_(dialed),
       remote_(remote),
       created_at_(context.executor.env().now()),
-      mtu_(route != nullptr ? kPacketBytesMax : context.socket.packet_bytes_max(remote)),
-      route_(route != nullptr ? std::make_unique<Route>(*route) : nullptr),
+      path_(std::move(path)),
       timer_(context.executor, [this] { handle_timer(context_.executor.env().now()); }) {}
 
 Link::~Link() {
@@ -24,16 +36,17 @@ Link::~Link() {
 
 Result<std::unique_ptr<Link>> Link::dial(const LinkContext& context, const Address& remote,
                                          const NodeId& peer, const Route* route) {
-  std::unique_ptr<Link> link(new Link(context, true, remote, route));
+  std::unique_ptr<Link> link(new Link(context, true, remote, first_path(context, remote, {}, route)));
   ASPEN_CHECK(link->start(&peer, nullptr, std::nullopt));
   link->mark_dirty();
   return link;
 }
 
 Result<std::unique_ptr<Link>> Link::accept(const LinkContext& context, const Address& remote,
-                                           const ngtcp2_pkt_hd& initial,
+                                           const Address& arrived_at, const ngtcp2_pkt_hd& initial,
                                            const std::optional<ngtcp2_cid>& original, const Route* route) {
-  std::unique_ptr<Link> link(new Link(context, false, remote, route));
+  std::unique_ptr<Link> link(
+      new Link(context, false, remote, first_path(context, remote, arrived_at, route)));
   ASPEN_CHECK(link->start(nullptr, &initial, original));
   return link;
 }
@@ -43,17 +56,9 @@ Address Link::remote() const {
   return Address(ngtcp2_conn_get_path(quic_)->remote.addr);
 }
 
-void Link::set_route(Route route) {
-  route_ = std::make_unique<Route>(std::move(route));
-  growth_ = {};
-  jumbo_.reset();
-  ping();
-}
-
 size_t Link::packet_bytes(TimeNs now) const {
   if (closed()) return 0;
-  if (relayed()) return kRelayedPacketBytes;
-  return std::min(ngtcp2_conn_get_path_max_tx_udp_payload_size(quic_), mtu_.packet_bytes_max(now));
+  return std::min(ngtcp2_conn_get_path_max_tx_udp_payload_size(quic_), path_.packet_bytes_max(now));
 }
 
 DurationNs Link::round_trip() const {
@@ -72,25 +77,29 @@ void Link::receive_packet(const Address& from, BytesView packet, TimeNs now) {
   expire_pacing(now);
   if (closed()) return;
   heard_at_ = now;
-  const Address seen = route_ || is_tunnel(from) || (dialed_ && was_established_) ? remote() : from;
+  const bool follows = !path_.is_routed() && !is_tunnel(from) && !(dialed_ && was_established_);
+  const Address seen = follows ? from : remote();
   ngtcp2_path path = make_path(context_.local, seen);
   ngtcp2_pkt_info info{};
   if (unanswered_.packets++ == 0) unanswered_.since = now;
   unanswered_.data = false;
   unanswered_.bytes += packet.size();
-  // A peer that sends larger packets has a congestion window of at least two of mtu_.route_bytes().
-  const size_t full_bytes = relayed() ? kRelayedPacketBytes : NGTCP2_MAX_UDP_PAYLOAD_SIZE;
+  // A peer that sends larger packets has a congestion window of at least two of path_.mtu.route_bytes().
+  const size_t full_bytes = path_.relayed() ? kRelayedPacketBytes : NGTCP2_MAX_UDP_PAYLOAD_SIZE;
   unanswered_.full = packet.size() >= full_bytes && packet.size() <= kPacketBytesMax;
-  const uint64_t in_flight = liveness_.awaits_answer() ? path_info(quic_).bytes_in_flight : 0;
+  const uint64_t in_flight = path_info(quic_).bytes_in_flight;
   received_payload_ = 0;
   after_call(ngtcp2_conn_read_pkt(quic_, &path, &info, byte_data(packet), packet.size(), quic_time(now)));
   if (closed()) return;
   // A large packet has no fixed size. One that ends inside a frame was full.
-  if (packet.size() > kPacketBytesMax && !mtu_.local()) {
+  if (packet.size() > kPacketBytesMax && !path_.mtu.local()) {
     unanswered_.full = assembling_bytes_ > 0;
     unanswered_.packets += packet.size() / kPacketBytesMax;
   }
-  note_received(in_flight);
+  const ngtcp2_conn_info after = path_info(quic_);
+  note_received(in_flight, after);
+  if (after.bytes_in_flight < in_flight) note_round_trip(static_cast<DurationNs>(after.latest_rtt), now);
+  if (follows && !path_.goes_to(from)) follow_peer();
   context_.owner.link_dirty(*this);
 }
 
@@ -141,6 +150,9 @@ void Link::handle_timer(TimeNs now) {
                  "the handshake took too long");
   }
   if (phase_ < LinkPhase::established && now >= handshake_silence_ends()) return fail(NGTCP2_ERR_IDLE_CLOSE);
+  if (dialed_ && heard_at_ == created_at_ &&
+      now - created_at_ >= kOwnPortTime + handshake_allowance(context_.executor))
+    repeat_from_both_ports();
   after_call(ngtcp2_conn_handle_expiry(quic_, quic_time(now)));
   if (!closed()) mark_dirty();
 }

@@ -14,10 +14,6 @@
 // kAckDelayMax (RFC 9000, 13.2.1), unless the peer may be waiting for it: its last packet was full, or it has
 // sent many.
 //
-// A neighbour's connection uses CUBIC, and any other BBR. Random loss does not slow BBR, and it keeps the
-// queues on the path short. But its window follows the shortest round trip, which between neighbours is far
-// less than the time that the two programs take.
-//
 // Invariants: phases only move forward. After `closed` no packet is read or written and ngtcp2 is not called
 // but to free it.
 // Thread safety: none.
@@ -34,10 +30,8 @@
 #include "core/base/share_budget.h"
 #include "core/net/close_code.h"
 #include "core/net/datagram_socket.h"
-#include "core/net/large_packets.h"
 #include "core/net/liveness.h"
-#include "core/net/mtu_guard.h"
-#include "core/net/paths.h"
+#include "core/net/path.h"
 #include "core/net/quic_memory.h"
 #include "core/net/stateless.h"
 #include "core/net/stream_state.h"
@@ -84,7 +78,7 @@ struct LinkContext {
   LinkOwner& owner;
   const TlsCredentials& tls;
   Stateless& stateless;
-  const DatagramSocket& socket;
+  DatagramSocket& socket;
   Address local;
   const EndpointOptions& options;
   DurationNs handshake_timeout;
@@ -95,23 +89,32 @@ struct LinkContext {
 // An acknowledgement that has no data to ride on waits this long; it bounds how late a loss is noticed.
 inline constexpr DurationNs kAckDelayMax = 2 * kMillisecond;
 
+// Loopback and local networks answer within this; it sets how soon a lost first packet is sent again.
+inline constexpr DurationNs kInitialRoundTrip = 30 * kMillisecond;
+
 // A datagram of a subprotocol that no release has. It is acknowledged and dropped.
 inline constexpr BytesView kPingDatagram{"\0", 1};
+
+inline ngtcp2_cc_algo congestion_control(const Path& path) {
+  return path.is_neighbour() ? NGTCP2_CC_ALGO_CUBIC : NGTCP2_CC_ALGO_BBR;
+}
 
 enum class LinkPhase : uint8_t { handshaking, secured, established, closed };
 
 struct LinkReadyTag;
 struct LinkDirtyTag;
+struct LinkBlockedTag;
 
 class Link final : public rt::ListNode<LinkReadyTag>,
                    public rt::ListNode<LinkDirtyTag>,
+                   public rt::ListNode<LinkBlockedTag>,
                    private LivenessDetector::Carrier {
  public:
   static Result<std::unique_ptr<Link>> dial(const LinkContext& context, const Address& remote,
                                             const NodeId& peer, const Route* route = nullptr);
   // For a client's first packet. `original` is the id it used before a Retry, if there was one.
   static Result<std::unique_ptr<Link>> accept(const LinkContext& context, const Address& remote,
-                                              const ngtcp2_pkt_hd& initial,
+                                              const Address& arrived_at, const ngtcp2_pkt_hd& initial,
                                               const std::optional<ngtcp2_cid>& original, const Route* route);
   ~Link();
 
@@ -123,17 +126,14 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   // As QUIC sees it. Packets go there unless the link has a route.
   Address remote() const;
   bool has_streams() const { return streams_.size() > (hello_ != nullptr ? 1u : 0u); }
-  const Route* route() const { return route_.get(); }
-  bool relayed() const { return route_ && route_->relayed(); }
-  bool tunnelled() const { return route_ && is_tunnel(route_->address); }
-  void set_route(Route route);
+  const Path& path() const { return path_; }
+  const Route* route() const { return path_.is_routed() ? &path_.route() : nullptr; }
   // Where packets go, for people.
-  std::string where() const { return route_ ? route_->to_string() : remote().to_string(); }
+  std::string where() const { return path_.route().to_string(); }
   bool got_retry() const { return got_retry_; }
   TimeNs heard_at() const { return heard_at_; }
   Hash secret() const { return tls_->export_secret(); }
   DurationNs round_trip() const;
-  size_t window_bytes() const { return std::max(sent_.window_bytes(), received_.window_bytes()); }
   size_t packet_bytes(TimeNs now) const;
   // Why it closed.
   const Error& why() const { return *why_; }
@@ -143,11 +143,17 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   // The token that ends this connection if we lose it, for the hello.
   ResetToken own_reset_token() const { return own_reset_token_; }
 
+  // In link_path.cc.
+  void set_route(Route route);
+  // Requires: path().tries_ports().
+  void keep_port(uint16_t port) { path_.keep_port(port); }
+  // Why packets have not left since the peer was last heard. Empty if nothing is known.
+  std::string send_problem() const;
+
   // In link_liveness.cc.
   LivenessDetector& liveness() { return liveness_; }
   void ping_via(const Route& route) { context_.owner.send_routed(route, unanswered_packet_); }
   void repeat_first_packet();
-  bool goes_to(const Address& address) const;
   // Whether a packet with a short header has the connection id that this link sends.
   bool has_sent(BytesView packet) const;
 
@@ -172,7 +178,8 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   void reset_by_peer();
   void handle_timer(TimeNs now);
   // Writes packets; true when it has more to write than one turn's share.
-  bool flush(DatagramSocket& socket, TimeNs now);
+  bool flush(TimeNs now);
+  bool blocked() const { return path_.is_udp() && context_.socket.blocked(path_.route().address); }
   void deliver();
 
   // Frames received and not delivered yet are dropped: their receiver is closing.
@@ -208,11 +215,10 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   ConnectionState* connection = nullptr;  // once the peer's membership is accepted, or it was dialed
   uint64_t age = 0;                       // its key in the endpoint
   bool counted = false;                   // among the endpoint's half-open handshakes
-  Address source;                         // of its packets: the host that the peer dialed
 
  private:
   friend struct LinkCallbacks;
-  Link(const LinkContext& context, bool dialed, const Address& remote, const Route* route);
+  Link(const LinkContext& context, bool dialed, const Address& remote, Path path);
   // In link_quic.cc: the settings and callbacks of the QUIC library.
   Result<> start(const NodeId* peer, const ngtcp2_pkt_hd* initial, const std::optional<ngtcp2_cid>& original);
 
@@ -227,25 +233,30 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   void update_holds();
   void open_pending_streams();
   void want_to_send(StreamState& stream);
+  // In link_path.cc.
+  void restart_congestion_control(DurationNs round_trip);
+  void follow_peer();
+  void note_round_trip(DurationNs sample, TimeNs now);
+  void repeat_from_both_ports();
+  // The socket's reserved room has `packet`, which QUIC has addressed to `to`.
+  void transmit(BytesView packet, const Address& to);
+
   // In link_liveness.cc.
   void ping() override;
   std::vector<Stream*> open_streams() override;
   void liveness_changed() override;
   void give_up(const Error& why) override;
-  Route current_route() const;
-  void note_received(uint64_t in_flight_before);
+  void note_received(uint64_t in_flight_before, const ngtcp2_conn_info& path);
   bool keep_for_silence(BytesView packet, bool first, uint64_t& in_flight);
   void deliver_liveness();
 
   // In link_large.cc.
   // Returns what write_packet() would, or nothing if the next packet is to be an ordinary one.
-  std::optional<ngtcp2_ssize> send_large_packet(DatagramSocket& socket, ngtcp2_path_storage& path,
-                                                size_t burst_bytes, TimeNs now);
+  std::optional<ngtcp2_ssize> send_large_packet(ngtcp2_path_storage& path, size_t burst_bytes, TimeNs now);
   // What the next packet's datagrams may have together; 0 for an ordinary packet.
   size_t large_bytes_max(size_t burst_bytes);
   size_t large_packet_bytes(size_t wire_bytes, TimeNs now) const;
   size_t datagram_bytes(TimeNs now) const;
-  size_t due_probe_bytes(size_t wire_bytes, TimeNs now);
   ngtcp2_ssize write_probe(std::span<uint8_t> out, ngtcp2_path_storage& path, TimeNs now, bool& accepted);
   void note_losses(StreamState& stream);
 
@@ -288,19 +299,13 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   Address remote_;
   const TimeNs created_at_;
   TimeNs latest_time_ = created_at_;
-  TimeNs pause_ends_ = kNever;     // a pacing pause that timer_ does not cover
-  DurationNs round_trip_min_ = 0;  // at the last flush
-  WindowMeter sent_;
-  WindowMeter received_;
-  MtuGuard mtu_;
-  bool sends_large_ = false;
-  PacketGrowth growth_;
-  std::optional<JumboSearch> jumbo_;
+  TimeNs pause_ends_ = kNever;  // a pacing pause that timer_ does not cover
+  Path path_;
+  bool takes_large_ = false;           // the peer
   std::optional<TrainTag> train_tag_;  // if both ends take trains
   uint16_t train_number_ = 0;
   TrainJoiner trains_;
   bool peer_spoke_last_ = false;  // on a stream
-  std::unique_ptr<Route> route_;
   TimeNs heard_at_ = created_at_;
   TimeNs wrote_at_ = created_at_;
   LivenessDetector liveness_{context_.executor, context_.options, *this};

@@ -21,7 +21,7 @@ constexpr size_t kProbeOverheadBytes = (1 + kCidBytes + 4) + 5 + 16;
 }  // namespace
 
 void Link::allow_large_packets(uint32_t version) {
-  sends_large_ = !mtu_.local();
+  takes_large_ = true;
   if (version < kTrainsVersion) return;
   const Hash digest = hash("aspen/net/train-tag/1", {hash_view(secret())});
   std::memcpy(train_tag_.emplace().data(), digest.data(), sizeof(TrainTag));
@@ -36,47 +36,37 @@ void Link::receive(const Address& from, BytesView datagram, TimeNs now) {
 
 void Link::note_losses(StreamState& stream) {
   const size_t count = ngtcp2_conn_get_stream_loss_count(quic_, stream.id);
-  if (std::exchange(stream.lost_packets, count) >= count) return;
-  growth_.lost(latest_time_);
-  if (jumbo_ && jumbo_->datagram_bytes() > 0) jumbo_.reset();  // the path may have changed
+  if (std::exchange(stream.lost_packets, count) < count) path_.note_loss(latest_time_);
 }
 
 size_t Link::datagram_bytes(TimeNs now) const {
-  if (tunnelled()) return kTrainBytesMax;  // a socket with tunnels reserves that much
-  return std::max(packet_bytes(now), jumbo_ ? jumbo_->datagram_bytes() : 0);
+  if (path_.tunnelled()) return kTrainBytesMax;  // a socket with tunnels reserves that much
+  return std::max(packet_bytes(now), path_.jumbo_bytes());
 }
 
 size_t Link::large_bytes_max(size_t burst_bytes) {
   // A small message does not wait for a train to arrive, and is not lost with it.
-  StreamState* stream = sends_large_ ? next_sender() : nullptr;
+  StreamState* stream = takes_large_ && !path_.mtu.local() ? next_sender() : nullptr;
   if (stream == nullptr || stream->out.untaken() < kLargePacketBytesMin) return 0;
-  if (relayed() || !datagrams_out_.empty()) return 0;
+  if (path_.relayed() || !datagrams_out_.empty()) return 0;
   note_losses(*stream);
   const ngtcp2_conn_info path = path_info(quic_);
   const uint64_t rate = path.cwnd * NGTCP2_SECONDS / (path.smoothed_rtt + 1);
-  const size_t grown = ASPEN_BUGGIFY("net-train-despite-loss") ? kTrainBytesMax : growth_.bytes_max(rate);
+  const size_t grown =
+      ASPEN_BUGGIFY("net-train-despite-loss") ? kTrainBytesMax : path_.growth.bytes_max(rate);
   if (grown < kLargePacketBytesMin) return 0;
   const size_t window_left = path.cwnd - std::min(path.cwnd, path.bytes_in_flight);
   // As with ordinary packets, the last datagram may end beyond the window.
-  const size_t beyond = std::max(kPacketBytesMax, jumbo_ ? jumbo_->datagram_bytes() : 0);
+  const size_t beyond = std::max(kPacketBytesMax, path_.jumbo_bytes());
   return window_left > 0 ? std::min({grown, burst_bytes, window_left + beyond}) : 0;
 }
 
 size_t Link::large_packet_bytes(size_t wire_bytes, TimeNs now) const {
   const size_t datagram = datagram_bytes(now);
   size_t bytes = std::min(datagram, wire_bytes);
-  if (train_tag_ && round_trip_min_ <= kTrainRoundTripMax && wire_bytes >= kLargePacketBytesMin)
+  if (train_tag_ && path_.shortest.value() <= kTrainRoundTripMax && wire_bytes >= kLargePacketBytesMin)
     bytes = std::max(bytes, train_packet_bytes(wire_bytes, datagram));
   return bytes > kPacketBytesMax ? bytes : 0;
-}
-
-size_t Link::due_probe_bytes(size_t wire_bytes, TimeNs now) {
-  if (tunnelled()) return 0;
-  if (!jumbo_ || jumbo_->outdated(now))
-    jumbo_.emplace(context_.socket.first_hop_bytes(current_route().address), now);
-  // The loss of a probe shows only when a later packet is acknowledged, so it must not fill the window.
-  const size_t bytes = jumbo_->next_probe();
-  return bytes + (2 * kPacketBytesMax) <= wire_bytes ? bytes : 0;
 }
 
 // The probe is a datagram of no subprotocol, like a ping. Other frames that are due leave it no space; then
@@ -90,15 +80,16 @@ ngtcp2_ssize Link::write_probe(std::span<uint8_t> out, ngtcp2_path_storage& path
       ngtcp2_conn_writev_datagram(quic_, &path.path, nullptr, out.data(), out.size(), &taken,
                                   NGTCP2_WRITE_DATAGRAM_FLAG_NONE, out.size(), &piece, 1, quic_time(now));
   accepted = taken != 0;
-  if (accepted) jumbo_->probe_sent();
+  if (accepted) path_.jumbo->probe_sent();
   return size;
 }
 
-std::optional<ngtcp2_ssize> Link::send_large_packet(DatagramSocket& socket, ngtcp2_path_storage& path,
-                                                    size_t burst_bytes, TimeNs now) {
+std::optional<ngtcp2_ssize> Link::send_large_packet(ngtcp2_path_storage& path, size_t burst_bytes,
+                                                    TimeNs now) {
+  DatagramSocket& socket = context_.socket;
   const size_t wire_bytes = large_bytes_max(burst_bytes);
   if (wire_bytes == 0) return std::nullopt;
-  const size_t probe_bytes = due_probe_bytes(wire_bytes, now);
+  const size_t probe_bytes = path_.due_probe_bytes(socket, wire_bytes, now);
   const size_t bytes = probe_bytes > 0 ? probe_bytes : large_packet_bytes(wire_bytes, now);
   if (bytes == 0) return std::nullopt;
 
@@ -110,20 +101,21 @@ std::optional<ngtcp2_ssize> Link::send_large_packet(DatagramSocket& socket, ngtc
       probe_bytes > 0 ? write_probe(room, path, now, is_probe) : fill_packet(room, path, now);
   ngtcp2_conn_override_tx_udp_payload_size(quic_, 0);
   if (size <= 0) return size;
-  growth_.sent_large(now);
+  path_.growth.sent_large(now);
 
   const BytesView packet = as_bytes(room.data(), static_cast<size_t>(size));
-  const Address to = route_ ? route_->address : Address(path.path.remote.addr);
-  const Address& from = route_ ? route_->source : source;
+  const Address to(path.path.remote.addr);
   const size_t datagram = datagram_bytes(now);
   // The library's own probes have up to kPacketBytesMax, and must stay whole too.
   if (is_probe || !train_tag_ || packet.size() <= std::max(datagram, kPacketBytesMax)) {
     std::memcpy(socket.reserve(), packet.data(), packet.size());
-    socket.commit_from(packet.size(), to, from);
+    transmit(packet, to);
     return is_probe ? std::nullopt : std::optional(size);  // an ordinary packet follows a probe at once
   }
-  for (TrainCutter train(packet, datagram, *train_tag_, ++train_number_); !train.done();)
-    socket.commit_from(train.write_next(socket.reserve()), to, from);
+  for (TrainCutter train(packet, datagram, *train_tag_, ++train_number_); !train.done();) {
+    uint8_t* part = socket.reserve();
+    transmit(as_bytes(part, train.write_next(part)), to);
+  }
   // The peer can decrypt it while the next one is made.
   if (packet.size() > kTrainBytesMax / 2) socket.flush();
   return size;

@@ -25,29 +25,22 @@ ngtcp2_duration settled_round_trip(const ngtcp2_conn_info& path) {
 
 }  // namespace
 
-Route Link::current_route() const {
-  return route_ ? *route_ : Route{.peer = {}, .address = remote(), .source = source};
-}
-
-bool Link::goes_to(const Address& address) const {
-  return !relayed() && current_route().address == address;
-}
-
 bool Link::has_sent(BytesView packet) const {
   return phase_ == LinkPhase::established &&
          packet.substr(1).starts_with(cid_view(*ngtcp2_conn_get_dcid(quic_)));
 }
 
 void Link::repeat_first_packet() {
-  if (heard_at_ == created_at_) ping_via(current_route());
+  if (heard_at_ == created_at_) ping_via(path_.route());
 }
 
 void Link::ping() {
   if (datagrams_queued() == 0) {
     datagrams_out_.emplace_back(kPingDatagram);
   } else if (liveness_.state() != Liveness::answering && !ASPEN_MUTANT("net-silent-link-backs-off")) {
-    ping_via(current_route());
+    ping_via(path_.route());
   }
+  if (liveness_.state() == Liveness::unreachable) repeat_from_both_ports();
   ping_due_ = true;
   mark_dirty();
 }
@@ -69,15 +62,16 @@ void Link::give_up(const Error& why) {
   close(why, to_wire(why.code), "this node did not answer it for too long");
 }
 
-void Link::note_received(uint64_t in_flight_before) {
+void Link::note_received(uint64_t in_flight_before, const ngtcp2_conn_info& path) {
   if (!liveness_.awaits_answer()) return liveness_.heard();
   if (!withheld_packet_.empty()) {
     unanswered_packet_ = std::exchange(withheld_packet_, {});
-    ping_via(current_route());
+    ping_via(path_.route());
   }
-  const ngtcp2_conn_info path = path_info(quic_);
   if (path.bytes_in_flight >= in_flight_before && received_payload_ < kBulkPayloadBytes)
     return liveness_.heard();
+  if (path.min_rtt == UINT64_MAX)  // no sample since a move
+    return liveness_.answered(path.bytes_in_flight > 0, static_cast<DurationNs>(path.smoothed_rtt));
   const auto round_trip = std::min({path.smoothed_rtt, path.latest_rtt, path.min_rtt + kQueueingDelayMax});
   const bool in_use = liveness_.hurried();
   liveness_.answered(path.bytes_in_flight > 0, static_cast<DurationNs>(round_trip));

@@ -18,8 +18,6 @@ namespace {
 constexpr uint64_t kHelloWindowBytes = 4 * limits::kHelloBytesMax;
 // Frames a peer has begun and not completed; past this they are completed one after the other.
 constexpr size_t kAssemblingBytesMax = 8 * limits::kFrameBytesMax;
-// Loopback and local networks answer within this; it sets how soon a lost first packet is sent again.
-constexpr DurationNs kInitialRoundTrip = 30 * kMillisecond;
 constexpr uint64_t kCidsMax = 3;
 constexpr uint64_t kDatagramFrameBytesMax = 65'535;
 
@@ -103,7 +101,7 @@ struct LinkCallbacks {
     } else {
       ngtcp2_conn_extend_max_stream_offset(quic, id, size);
     }
-    self.received_.add(size, self.latest_time_, self.round_trip_min_);
+    self.path_.note_received(size, self.latest_time_);
     if (self.admitted_) ngtcp2_conn_extend_max_offset(quic, size);
     return 0;
   }
@@ -112,9 +110,8 @@ struct LinkCallbacks {
     StreamState* to = stream(stream_user);
     if (to == nullptr) return 0;
     to->out.acknowledge(size);
-    link(user).growth_.acknowledged(size, link(user).latest_time_);
+    link(user).path_.note_acknowledged(size, link(user).latest_time_);
     link(user).note_losses(*to);
-    link(user).sent_.add(size, link(user).latest_time_, link(user).round_trip_min_);
     link(user).recount(*to);
     if (to->send_refused) link(user).stream_ready(*to);
     return 0;
@@ -175,7 +172,7 @@ struct LinkCallbacks {
   // Only a probe has an id, which is its size.
   template <bool Acknowledged>
   static int datagram_ended(ngtcp2_conn*, uint64_t id, void* user) {
-    if (std::optional<JumboSearch>& jumbo = link(user).jumbo_) jumbo->probe_ended(id, Acknowledged);
+    if (std::optional<JumboSearch>& jumbo = link(user).path_.jumbo) jumbo->probe_ended(id, Acknowledged);
     return 0;
   }
 
@@ -225,11 +222,10 @@ Result<> Link::start(const NodeId* peer, const ngtcp2_pkt_hd* initial,
   ngtcp2_settings_default(&settings);
   settings.initial_ts = to_ngtcp2(created_at_);
   settings.initial_rtt = static_cast<ngtcp2_duration>(kInitialRoundTrip);
-  const bool neighbour = route_ == nullptr && context_.socket.is_neighbour(remote_);
-  settings.cc_algo = neighbour ? NGTCP2_CC_ALGO_CUBIC : NGTCP2_CC_ALGO_BBR;
+  settings.cc_algo = congestion_control(path_);
   settings.ack_thresh = 1;  // in whatever packet is written next: when that is, holds_ack() decides
-  settings.max_tx_udp_payload_size = mtu_.route_bytes();
-  settings.no_tx_udp_payload_size_shaping = settings.no_pmtud = mtu_.local();
+  settings.max_tx_udp_payload_size = path_.mtu.route_bytes();
+  settings.no_tx_udp_payload_size_shaping = settings.no_pmtud = path_.mtu.local();
   settings.handshake_timeout = UINT64_MAX;  // next_timer() has ours, which covers the hello too
   settings.rand_ctx.native_handle = &env;
 
@@ -301,7 +297,7 @@ void Link::extend_window(StreamState& stream, size_t consumed) {
   if (!stream.background) liveness_.hurry();
   const bool may_grow = !short_of_buffers() && !ASPEN_MUTANT("net-window-fixed");
   ngtcp2_conn_extend_max_stream_offset(
-      quic_, stream.id, stream.growth.credit(consumed, latest_time_, round_trip_min_, may_grow));
+      quic_, stream.id, stream.growth.credit(consumed, latest_time_, path_.shortest.value(), may_grow));
 }
 
 void Link::release_budget() {
@@ -360,6 +356,12 @@ void Link::fail(int status) {
       break;
   }
   ngtcp2_ccerr_set_liberr(&error, status, nullptr, 0);
+  if (status == NGTCP2_ERR_NOMEM || status == NGTCP2_ERR_AEAD_LIMIT_REACHED ||
+      status == NGTCP2_ERR_PKT_NUM_EXHAUSTED) {
+    return end(Error(Code::CONNECTION_LOST, fmt::format("this node had to end its connection to node {}: {}",
+                                                        peer_name, ngtcp2_strerror(status))),
+               close_packet(error));
+  }
   end(Error(Code::PROTOCOL,
             fmt::format("node {} at {} broke the protocol: {}", peer_name, where(), ngtcp2_strerror(status))),
       close_packet(error));

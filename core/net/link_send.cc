@@ -82,7 +82,7 @@ bool Link::holds_ack(TimeNs now) const {
   const bool has_more =
       must_write_ || !sending_.empty() || !sending_little_.empty() || !datagrams_out_.empty();
   const bool peer_waits = unanswered_.full || unanswered_.packets >= kUnansweredPacketsMax ||
-                          (mtu_.local() && unanswered_.bytes >= mtu_.route_bytes() / 2);
+                          (path_.mtu.local() && unanswered_.bytes >= path_.mtu.route_bytes() / 2);
   return phase_ == LinkPhase::established && unanswered_.data && !has_more && !peer_waits &&
          now < unanswered_.since + kAckDelayMax;
 }
@@ -111,7 +111,7 @@ void Link::expire_pacing(TimeNs now) {
 }
 
 void Link::begin_mtu_check(TimeNs now) {
-  mtu_.begin_check(now, static_cast<DurationNs>(ngtcp2_conn_get_pto(quic_)));
+  path_.mtu.begin_check(now, static_cast<DurationNs>(ngtcp2_conn_get_pto(quic_)));
   for (auto& [serial, stream] : streams_) stream->mtu_check_offset = stream->out.taken();
 }
 
@@ -121,33 +121,32 @@ void Link::end_mtu_check(TimeNs now) {
     const StreamState& stream = *entry.second;
     return !stream.ended() && stream.out.acknowledged() < stream.mtu_check_offset;
   });
-  mtu_.end_check(now, !stalled || ASPEN_MUTANT("net-mtu-never-shrinks"));
+  path_.mtu.end_check(now, !stalled || ASPEN_MUTANT("net-mtu-never-shrinks"));
 }
 
-bool Link::flush(DatagramSocket& socket, TimeNs now) {
+bool Link::flush(TimeNs now) {
   expire_pacing(now);
   if (closed()) return false;
   if (holds_ack(now) && !ASPEN_BUGGIFY("net-ack-each-packet")) {
     timer_.arm(unanswered_.since + kAckDelayMax);
     return false;
   }
-  if (mtu_.check_due(now)) end_mtu_check(now);
+  if (path_.mtu.check_due(now)) end_mtu_check(now);
   open_pending_streams();
   ngtcp2_path_storage path;
   ngtcp2_path_storage_zero(&path);
   bool more = false;
   const ngtcp2_conn_info info = path_info(quic_);
-  round_trip_min_ = static_cast<DurationNs>(std::min(info.min_rtt, info.smoothed_rtt));
   const size_t burst_bytes = ASPEN_BUGGIFY("net-flush-one-packet") ? 1 : burst_bytes_max(info);
   const bool keeps = std::exchange(ping_due_, false) || !was_established_ || liveness_.answer_is_late();
   uint64_t in_flight = info.bytes_in_flight;
   for (size_t written = 0; !closed();) {
-    if (written >= burst_bytes || socket.blocked()) {
+    if (written >= burst_bytes || blocked()) {
       more = true;
       break;
     }
-    const auto large = keeps ? std::nullopt : send_large_packet(socket, path, burst_bytes, now);
-    uint8_t* packet = socket.reserve();
+    const auto large = keeps ? std::nullopt : send_large_packet(path, burst_bytes, now);
+    uint8_t* packet = context_.socket.reserve();
     ngtcp2_ssize size = large ? *large : write_packet(packet, path, now);
     if (size < 0) {
       fail(static_cast<int>(size));
@@ -162,22 +161,16 @@ bool Link::flush(DatagramSocket& socket, TimeNs now) {
       continue;
     }
     const bool probe = bytes > ngtcp2_conn_get_path_max_tx_udp_payload_size(quic_);
-    if (!probe) mtu_.sent(bytes);
+    if (!probe) path_.mtu.sent(bytes);
     const bool first = std::exchange(written, written + bytes) == 0;
     if (keeps && !probe && keep_for_silence(as_bytes(packet, bytes), first, in_flight)) continue;
-    if (!route_) {
-      socket.commit_from(bytes, Address(path.path.remote.addr), source);
-    } else if (route_->relayed()) {
-      context_.owner.send_routed(*route_, as_bytes(packet, bytes));
-    } else {
-      socket.commit_from(bytes, route_->address, route_->source);
-    }
+    transmit(as_bytes(packet, bytes), Address(path.path.remote.addr));
   }
   unanswered_ = {};
   must_write_ = more;
   if (closed()) return false;
   if (!liveness_.awaits_answer() && path_info(quic_).bytes_in_flight > 0) liveness_.sent();
-  if (mtu_.needs_check()) begin_mtu_check(now);
+  if (path_.mtu.needs_check()) begin_mtu_check(now);
   arm_timer(now);
   pace(now);
   return more;
@@ -187,9 +180,8 @@ ngtcp2_ssize Link::write_packet(uint8_t* out, ngtcp2_path_storage& path, TimeNs 
   // The MTU check would not notice the loss of datagrams, so they travel in packets that always fit.
   // A handshake's packets do too, because ngtcp2 pads them to the space that it is given.
   const bool small =
-      !datagrams_out_.empty() || ((mtu_.local() || relayed()) && phase_ != LinkPhase::established);
-  const size_t usual_bytes = relayed() ? kRelayedPacketBytes : mtu_.packet_bytes_max(now);
-  return fill_packet({out, small ? MtuGuard::kSafeBytes : usual_bytes}, path, now);
+      !datagrams_out_.empty() || ((path_.mtu.local() || path_.relayed()) && phase_ != LinkPhase::established);
+  return fill_packet({out, small ? MtuGuard::kSafeBytes : path_.packet_bytes_max(now)}, path, now);
 }
 
 ngtcp2_ssize Link::fill_packet(std::span<uint8_t> room, ngtcp2_path_storage& path, TimeNs now) {

@@ -1,6 +1,7 @@
 #include "core/net/liveness.h"
 
 #include "core/base/mutant.h"
+#include "core/net/paths.h"
 
 namespace aspen::net {
 namespace {
@@ -231,9 +232,13 @@ DurationNs LivenessDetector::stretched(DurationNs time) const {
 
 Error LivenessDetector::silence() const {
   const std::string address = connection_->remote_address();
-  return {Code::CONNECTION_LOST, fmt::format("node {}{}{} fell silent{}", connection_->peer().short_string(),
-                                             address.empty() ? "" : " at ", address,
-                                             refused_at_ != kNever ? ", and its port is closed" : "")};
+  const Paths* paths = connection_->endpoint().paths();
+  const std::string problem = paths != nullptr ? paths->send_problem(connection_->peer()) : "";
+  return {Code::CONNECTION_LOST,
+          fmt::format("node {}{}{} fell silent{}{}{}", connection_->peer().short_string(),
+                      address.empty() ? "" : " at ", address,
+                      refused_at_ != kNever ? ", and its port is closed" : "", problem.empty() ? "" : "; ",
+                      problem)};
 }
 
 void Absences::dial_began(const NodeId& peer, TimeNs now) {

@@ -54,7 +54,7 @@ class MtuGuard {
   static constexpr DurationNs kFallbackMin = kSecond;
   static constexpr DurationNs kFallbackMax = 600 * kSecond;
 
-  const size_t route_bytes_;
+  size_t route_bytes_;
   // The largest packet since the last check began, in the current check, and in the last failed one.
   size_t unchecked_bytes_ = 0;
   size_t checked_bytes_ = 0;

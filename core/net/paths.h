@@ -14,6 +14,7 @@
 #include "core/base/hash.h"
 #include "core/net/address.h"
 #include "core/net/connection.h"
+#include "core/net/datagram_socket.h"
 #include "core/net/tunnel/tunnels.h"
 
 namespace aspen::net {
@@ -66,6 +67,10 @@ class Paths {
   // `owner` outlives the endpoint.
   virtual void set_owner(PathOwner& owner) = 0;
   virtual std::vector<Address> local_addresses() const = 0;
+  virtual SocketStatus socket_status() const = 0;
+  // Why the packets of the peer's connection or dial do not leave this host, for errors. Empty if they seem
+  // to.
+  virtual std::string send_problem(const NodeId& peer) const = 0;
   // Null if the socket has none.
   virtual Tunnels* tunnels() = 0;
   // The URLs that were tried and what came of each, for errors. Empty if there are none.

@@ -88,7 +88,6 @@ class SimulatedNetwork {
       network_.send(local_, to, Bytes(as_bytes(room_, size)));
     }
     void flush() override {}
-    bool blocked() const override { return false; }
     void receive(const Receive& packet) override { packet(from_, arrived_); }
 
     void arrive(const Address& from, BytesView packet) {

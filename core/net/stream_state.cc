@@ -20,7 +20,7 @@ bool has_little_unsent(const StreamState& stream) {
   if (unsent < kUnsentBytesMin) return true;
   if (unsent >= limits::kStreamUnsentBytes) return false;
   const size_t in_flight = stream.out.buffered() - unsent;
-  if (unsent < std::max(in_flight, stream.link.window_bytes() / 4)) return true;
+  if (unsent < std::max(in_flight, stream.link.path().window_bytes() / 4)) return true;
   // A path that has carried little has a short round trip too.
   return unsent < stream.out.acknowledged() / 4 && stream.link.round_trip() < kSlowRoundTrip;
 }

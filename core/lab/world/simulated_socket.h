@@ -23,7 +23,6 @@ class SimulatedSocket final : public net::DatagramSocket, public Receiver {
   uint8_t* reserve() override { return room_; }
   void commit(size_t size, const net::Address& to) override;
   void flush() override {}
-  bool blocked() const override { return false; }
   void receive(const Receive& packet) override;
 
   bool arrive(Packet& packet) override;

@@ -47,7 +47,6 @@ class SimulatedTunnels final : public net::DatagramSocket, public net::Tunnels {
     });
   }
   void flush() override { udp_->flush(); }
-  bool blocked() const override { return udp_->blocked(); }
   void receive(const Receive& packet) override {
     const auto arrived = std::exchange(arrived_, std::nullopt);
     arrived ? packet(arrived->first, arrived->second) : udp_->receive(packet);

@@ -32,7 +32,10 @@ class TunnelSocket final : public DatagramSocket, public Tunnels {
   void commit(size_t size, const Address& to) override { commit_from(size, to, {}); }
   void commit_from(size_t size, const Address& to, const Address& source) override;
   void flush() override;
-  bool blocked() const override { return inner_->blocked(); }
+  bool blocked(const Address& to) const override { return inner_->blocked(to); }
+  int send_error(const Address& to, TimeNs since) const override { return inner_->send_error(to, since); }
+  uint16_t spare_port() override { return inner_->spare_port(); }
+  SocketStatus status() const override { return inner_->status(); }
   void receive(const Receive& packet) override;
   Address arrived_at() const override { return reading_ != nullptr ? Address() : inner_->arrived_at(); }
   Tunnels* tunnels() override { return this; }
