@@ -7,6 +7,7 @@
 #include "core/module/peer_table.h"
 #include "core/modules/monitor/ageing_checks.h"
 #include "core/modules/monitor/checks.h"
+#include "core/modules/monitor/network_checks.h"
 #include "core/modules/monitor/samples.h"
 #include "core/modules/monitor/store_check.h"
 #include "core/modules/monitor/surveyor.h"
@@ -37,6 +38,11 @@ class MonitorDriver final : public Monitor {
     return {{.id = module::kMonitor,
              .version_max = kVersionWithStore,
              .on_stream = [this](net::Stream& stream) { responder_.accept(stream); }}};
+  }
+  Result<> attach(net::Endpoint* endpoint, const std::string& /*address*/,
+                  const std::vector<crypto::TicketPeer>& /*ticket_peers*/) override {
+    if (endpoint != nullptr) reporter_.paths = endpoint->paths();
+    return {};
   }
   rt::Task<Result<>> start(rt::Cx& /*cx*/) override {
     if (host_->vitals() && !context_.peers.own_address().empty()) {
@@ -127,14 +133,15 @@ rt::Task<Result<Survey>> MonitorDriver::survey_with_copies(rt::Cx& cx, Topic top
   co_return survey;
 }
 
-// Those of the members, and what the other nodes quickly say about their own limits.
+// Those of the members, and what the other nodes quickly say about their own limits and sockets.
 rt::Task<std::vector<Sample>> MonitorDriver::samples_for_checks(rt::Cx& cx) {
   std::vector<Sample> all = (co_await samples(cx, "members")).value_or(std::vector<Sample>());
   const auto peers =
       co_await rt::timeout(cx, round_time(cx), [this](rt::Cx& task) { return samples(task, "peers"); });
   if (peers)
-    std::ranges::copy_if(*peers, std::back_inserter(all),
-                         [](const Sample& one) { return one.name == "limit_used_percent"; });
+    std::ranges::copy_if(*peers, std::back_inserter(all), [](const Sample& one) {
+      return one.name == "limit_used_percent" || one.name.starts_with("net_socket_");
+    });
   co_return all;
 }
 
@@ -157,6 +164,7 @@ rt::Task<Result<std::vector<Finding>>> MonitorDriver::diagnose(rt::Cx& cx) {
   const std::vector<Sample> metrics = co_await samples_for_checks(cx);
   std::ranges::move(diagnose_ageing(host_->modules().schema(), metrics, survey.now, survey.ticket_expiry),
                     std::back_inserter(survey.diagnoses));
+  std::ranges::move(diagnose_network(metrics), std::back_inserter(survey.diagnoses));
   module::Diagnosis capacity = diagnose_object_capacity(metrics);
   if (!capacity.problems.empty()) survey.diagnoses.push_back(std::move(capacity));
   co_return run_checks(survey);

@@ -12,6 +12,7 @@
 #include "core/modules/revocation/ids.h"
 #include "core/net/limits.h"
 #include "core/net/path_mtu.h"
+#include "core/net/paths.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::monitor {
@@ -30,6 +31,15 @@ void add_client_expiries(module::PeerTable& peers, module::Counters& into) {
   for (const auto& [expiry, ticket] : by_expiry | std::views::take(kClientTicketsMax))
     into[module::series("client_ticket_expiry_timestamp_ns", "ticket", revocation::ticket_of(*ticket))] =
         expiry;
+}
+
+void add_socket(const net::SocketStatus& socket, module::Counters& counters) {
+  if (socket.descriptors == 0) return;  // it is simulated
+  counters.insert({{"socket_receive_buffer_bytes", socket.receive_buffer_bytes},
+                   {"socket_send_buffer_bytes", socket.send_buffer_bytes},
+                   {"socket_descriptors", socket.descriptors},
+                   {"socket_receive_drops_total", socket.receive_drops},
+                   {"socket_send_drops_total", socket.send_drops}});
 }
 
 }  // namespace
@@ -114,6 +124,7 @@ std::vector<Sample> Reporter::measure(const std::map<std::string, module::Counte
   all["net"]["connections"] = context_.peers.connections().size();
   module::note_use(all["net"], "connections", all["net"]["connections"],
                    limit_setting(LimitSetting::connections, limits::kConnectionsMax));
+  if (paths != nullptr) add_socket(paths->socket_status(), all["net"]);
   if (host_.vitals()) add_client_expiries(context_.peers, all["net"]);
   gather_limit_use(host_.modules().schema(), all);
   if (ask.store && with_names) keep_store(*ask.store, all);

@@ -17,6 +17,8 @@ class Reporter {
   // The part of the report that is about the store. Requires: this node is a member.
   rt::Task<Result<Vitals>> examine(rt::Cx& cx, Ask ask);
 
+  const net::Paths* paths = nullptr;  // null without a network
+
  private:
   rt::Task<Result<>> confirm_quorum(rt::Cx& cx);
   std::vector<Sample> measure(const std::map<std::string, module::Counters>& further, const Ask& ask,

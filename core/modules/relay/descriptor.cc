@@ -13,6 +13,7 @@ constexpr module::Metric kMetrics[] = {
     {"relay_tunnels", "TCP connections that carry packets, or are being set up for that."},
     {"relay_forwarded_packets_total", "Packets forwarded for other nodes."},
     {"relay_forwarded_bytes_total", "Bytes forwarded for other nodes."},
+    {"relay_pair_bytes", "Bytes forwarded between two nodes, since their last pause of a minute."},
     {"relay_dropped_packets_total", "Relayed packets dropped over the rate limit or for a full queue."},
     {"relay_refused_packets_total", "Packets that this node could not or would not forward."},
     {"relay_invalid_packets_total",
@@ -26,7 +27,7 @@ module::Made make_module(const module::Wiring& wiring) {
   module::NetworkOptions options = wiring.node.options().network;
   ASPEN_CHECK(check_value(defaults::kForward, options.forward));
   if (options.forward.empty()) options.forward = wiring.node.options().defaults.value(defaults::kForward);
-  if (!wiring.node.is_member()) options.forward = "none";
+  if (!wiring.node.is_member() && options.listen_tcp.empty()) options.forward = "none";
   return Relays::make(wiring.context, wiring.get<mesh::Mesh>(), options);
 }
 

@@ -33,9 +33,9 @@ void Forwarder::transmit(net::Connection& next, BytesView datagram, size_t queue
 
 void Forwarder::send(const net::Route& route, Body body) {
   net::Connection* next = host_.direct(route.relayed() ? route.relays.front() : route.peer);
-  if (next == nullptr) return;
+  if (next == nullptr || (route.relayed() && !host_.settings.accepts_relay(next->membership()))) return;
   // If relays dialed for each other, two of them could keep dialing a dead node forever.
-  Envelope envelope{{}, !host_.settings.relay && host_.settings.forward == Forward::none, body};
+  Envelope envelope{{}, host_.settings.forward == Forward::none, body};
   envelope.path.reserve(route.relays.size() + 2);
   envelope.path.push_back(host_.self);
   envelope.path.insert(envelope.path.end(), route.relays.begin(), route.relays.end());
@@ -58,6 +58,9 @@ void Forwarder::receive(net::Connection& from, BytesView datagram) {
   if (position == 0 || position == path.size() || path[position - 1] != from.peer() || has_loop(path)) {
     return void(++host_.statistics.invalid_packets);
   }
+  if (position > 1 && !host_.settings.accepts_relay(from.membership()) &&
+      !ASPEN_MUTANT("relay-needs-no-right"))
+    return void(++host_.statistics.refused_packets);
   // Paths inside paths would get around the hop limit. A closed connection still brings its node's farewells.
   if (from.connected() && host_.relayed(from.peer())) return;
   from.needed_until = host_.executor.now() + kNeededTime;
@@ -70,13 +73,14 @@ void Forwarder::receive(net::Connection& from, BytesView datagram) {
 }
 
 void Forwarder::forward(const Envelope& envelope, size_t position, BytesView datagram) {
-  const size_t clients = clients_at_ends(envelope.path);
+  const size_t clients = sides_with_clients(envelope.path, position);
   const Forward needed = clients == 2 ? Forward::all : Forward::members;
-  const bool willing = host_.settings.relay ||
-                       (host_.settings.forward >= needed && !ASPEN_MUTANT("relay-members-do-not-forward"));
+  const bool willing = host_.settings.forward >= needed &&
+                       (host_.settings.relay || !ASPEN_MUTANT("relay-members-do-not-forward"));
   const NodeId& to = envelope.path[position + 1];
   if (net::Connection* next = willing ? host_.direct(to) : nullptr) {
     if (!within_rate(datagram.size(), clients)) return void(++host_.statistics.dropped_packets);
+    pairs_.add(envelope.path.front(), envelope.path.back(), datagram.size(), host_.executor.now());
     ++host_.statistics.forwarded_packets;
     host_.statistics.forwarded_bytes += datagram.size();
     return transmit(*next, datagram, clients == 0 ? 2 * kQueuedPacketsMax : kQueuedPacketsMax);
@@ -95,13 +99,18 @@ void Forwarder::forward(const Envelope& envelope, size_t position, BytesView dat
 }
 
 // A client's ticket may have the member role too, so a member is known by running consensus.
-size_t Forwarder::clients_at_ends(const std::vector<NodeId>& path) const {
+size_t Forwarder::sides_with_clients(std::span<const NodeId> path, size_t position) const {
   const auto is_client = [this](const NodeId& node) {
     const net::Connection* connection = host_.endpoint.find_open(node);
-    if (connection == nullptr) return !host_.is_member(node);
-    return !connection->detector()->vital() || !connection->membership().is_member();
+    if (connection != nullptr && connection->detector()->vital())
+      return !connection->membership().is_member();
+    // A relay may have no store, and then runs consensus with nobody.
+    return (connection != nullptr && !host_.settings.relay) || !host_.is_member(node);
   };
-  return std::ranges::count_if(std::array{path.front(), path.back()}, is_client);
+  // Only the neighbours in the path are authenticated: a client could claim to forward for a member.
+  const bool whole = host_.settings.strict && !ASPEN_MUTANT("relay-believes-the-ends");
+  const std::array sides{path.first(whole ? position : 1), path.last(whole ? path.size() - position - 1 : 1)};
+  return std::ranges::count_if(sides, [&](auto side) { return std::ranges::any_of(side, is_client); });
 }
 
 // The reserves keep bulk data from starving acknowledgements and pings, and clients from starving heartbeats.

@@ -1,7 +1,7 @@
 // Carries envelopes along their paths: sends this node's, forwards those of others, and unpacks those that
 // end here.
 //
-// A relay keeps no state per path. It checks that an envelope came from the node before it in the path, and
+// A relay needs no state per path. It checks that an envelope came from the node before it in the path, and
 // passes it to the node after it. What it cannot pass on is lost, as on any network, and the two ends'
 // congestion control adapts to its bandwidth limit.
 //
@@ -9,7 +9,9 @@
 #pragma once
 
 #include <deque>
+#include <span>
 
+#include "core/modules/relay/forwarded_pairs.h"
 #include "core/modules/relay/host.h"
 #include "core/modules/relay/protocol.h"
 #include "core/rt/rate_limit.h"
@@ -30,6 +32,7 @@ class Forwarder {
   void send(const net::Route& route, Body body);
   void send_packet(const net::Route& route, BytesView packet);
   void receive(net::Connection& from, BytesView datagram);
+  const ForwardedPairs& pairs() const { return pairs_; }
 
  private:
   struct Half {
@@ -41,7 +44,7 @@ class Forwarder {
 
   void transmit(net::Connection& next, BytesView datagram, size_t queued_max = kQueuedPacketsMax);
   void forward(const Envelope& envelope, size_t position, BytesView datagram);
-  size_t clients_at_ends(const std::vector<NodeId>& path) const;
+  size_t sides_with_clients(std::span<const NodeId> path, size_t position) const;
   bool within_rate(size_t bytes, size_t clients);
   void unpack(const net::Route& route, const Packet& packet);
 
@@ -50,6 +53,7 @@ class Forwarder {
   const uint64_t burst_bytes_;
   rt::RateLimit bandwidth_;
   rt::RateLimit dials_;
+  ForwardedPairs pairs_;
   uint16_t splits_ = 0;
   std::deque<Half> halves_;
 };

@@ -1,13 +1,10 @@
 #include "core/modules/relay/gateway_list.h"
 
 #include "core/base/mutant.h"
+#include "core/modules/relay/host.h"
 #include "core/net/tunnel/url.h"
 
 namespace aspen::relay {
-
-bool may_be_gateway(const crypto::Membership& membership) {
-  return membership.is_member() || (membership.allow.empty() && membership.scope.empty());
-}
 
 Result<std::string> default_url(const net::Address& bound, const std::string& address) {
   if (!bound.is_wildcard()) return "ws://" + bound.to_string();
@@ -40,7 +37,7 @@ bool GatewayList::update(const mesh::Peer& peer) {
   const bool news = valid && peer.live() && std::ranges::count(live_, *url, &GatewayUrl::url) == 0;
   for (auto* list : {&live_, &failed_})
     std::erase_if(*list, [&](const GatewayUrl& one) { return one.node == peer.id(); });
-  if (!valid || (!may_be_gateway(peer.membership) && !ASPEN_MUTANT("relay-trusts-any-url"))) return false;
+  if (!valid || (!may_relay(peer.membership) && !ASPEN_MUTANT("relay-trusts-any-url"))) return false;
   std::vector<GatewayUrl>& list = peer.live() ? live_ : failed_;
   list.insert(list.begin(), {peer.id(), *url});
   list.resize(std::min(list.size(), kGatewaysMax));

@@ -9,9 +9,6 @@
 
 namespace aspen::relay {
 
-// Other nodes send HTTP requests to a gateway's URL, so a restricted ticket cannot name one.
-bool may_be_gateway(const crypto::Membership& membership);
-
 // The URL of a listener at `bound`, on a node that advertises `address`. Errors: INVALID_ARGUMENT.
 Result<std::string> default_url(const net::Address& bound, const std::string& address);
 

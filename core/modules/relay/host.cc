@@ -5,11 +5,15 @@
 
 namespace aspen::relay {
 
-Result<Settings> Settings::from(const module::NetworkOptions& options) {
-  Settings settings{.relay = options.relay || !options.listen_tcp.empty(),
-                    .punch = options.nat != "off",
+Result<Settings> Settings::from(const module::NetworkOptions& options, bool strict) {
+  const bool gateway = !options.listen_tcp.empty();
+  Settings settings{.punch = options.nat != "off",
                     .listen_tcp = options.listen_tcp,
-                    .url = options.advertise_tcp};
+                    .url = options.advertise_tcp,
+                    .strict = strict};
+  if (options.forward == "members") settings.forward = Forward::members;
+  if (options.forward == "all" || options.relay || (gateway && !strict)) settings.forward = Forward::all;
+  settings.relay = options.relay || (gateway && settings.forward != Forward::none);
   if (!settings.url.empty()) {
     if (settings.listen_tcp.empty())
       return fail(Code::INVALID_ARGUMENT,
@@ -26,8 +30,6 @@ Result<Settings> Settings::from(const module::NetworkOptions& options) {
     }
     settings.bytes_per_second = rate;
   }
-  if (options.forward == "members") settings.forward = Forward::members;
-  if (options.forward == "all") settings.forward = Forward::all;
   if (options.nat == "open") {
     settings.nat = mesh::NatClass::open;
   } else if (options.nat == "cone") {

@@ -12,20 +12,28 @@
 
 namespace aspen::relay {
 
-// Whose packets a member forwards, though it is no relay.
+// Whose packets a node forwards.
 enum class Forward : uint8_t { none, members, all };
 
+// Other nodes send HTTP requests to a gateway's URL, so a restricted ticket cannot name one. With
+// Settings::strict, any relay needs this.
+inline bool may_relay(const crypto::Membership& ticket) {
+  return ticket.is_member() || (ticket.allow.empty() && ticket.scope.empty());
+}
+
 struct Settings {
-  bool relay = false;
+  bool relay = false;  // other nodes are told to use it
   uint64_t bytes_per_second = kBytesPerSecondDefault;
   mesh::NatClass nat = mesh::NatClass::unknown;  // unknown: detect it
   bool punch = true;
   std::string listen_tcp = {};
   std::string url = {};  // of that listener
-  Forward forward = Forward::none;
+  Forward forward = relay ? Forward::all : Forward::none;
+  bool strict = false;  // `strict_forwarding` of the defaults
 
+  bool accepts_relay(const crypto::Membership& ticket) const { return !strict || may_relay(ticket); }
   // Errors: INVALID_ARGUMENT.
-  static Result<Settings> from(const module::NetworkOptions& options);
+  static Result<Settings> from(const module::NetworkOptions& options, bool strict = false);
 };
 
 // The mesh, as far as relays need it.

@@ -12,10 +12,12 @@ inline constexpr size_t kHopsMax = 2;  // relays in one path
 inline constexpr uint64_t kBytesPerSecondDefault = 16u << 20;
 inline constexpr uint64_t kBytesPerSecondMin = 16u << 10;
 inline constexpr uint64_t kBytesPerSecondMax = 1'000'000'000;
-inline constexpr size_t kSmallDatagramBytes = 300;  // these go first; between clients, none counts as less
-inline constexpr size_t kQueuedPacketsMax = 256;    // for one next hop; further ones are dropped
-inline constexpr size_t kHalvesMax = 128;           // of split packets; the oldest is dropped
-inline constexpr uint64_t kDialsPerSecond = 50;     // that a relay makes for others
+inline constexpr size_t kSmallDatagramBytes = 300;     // these go first; between clients, none counts as less
+inline constexpr size_t kQueuedPacketsMax = 256;       // for one next hop; further ones are dropped
+inline constexpr size_t kHalvesMax = 128;              // of split packets; the oldest is dropped
+inline constexpr uint64_t kDialsPerSecond = 50;        // that a relay makes for others
+inline constexpr size_t kPairsMax = 1024;              // that are listed
+inline constexpr DurationNs kPairTime = 60 * kSecond;  // after its last packet
 
 // Choosing relays.
 inline constexpr size_t kHomeRelays = 2;  // that a node stays connected to

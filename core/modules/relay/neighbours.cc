@@ -68,7 +68,8 @@ void Neighbours::receive(net::Connection& from, const Observed& message) {
     local_.clear();
     upkeep_.arm(host_.executor.now());
   }
-  found->second = {host_.executor.now() + kObservationTime, true, message.relay, sees, message.hints};
+  const bool relay = message.relay && host_.settings.accepts_relay(from.membership());
+  found->second = {host_.executor.now() + kObservationTime, true, relay, sees, message.hints};
 }
 
 mesh::NatClass Neighbours::nat() const {

@@ -2,6 +2,7 @@
 
 #include <fmt/ranges.h>
 
+#include "core/base/defaults_gen.h"
 #include "core/module/exchange.h"
 #include "core/module/peer_table.h"
 #include "core/modules/relay/classify.h"
@@ -37,6 +38,8 @@ class RelaysDriver final : public Relays, private Directory {
   Result<> attach(net::Endpoint* endpoint, const std::string& address,
                   const std::vector<crypto::TicketPeer>& ticket_peers) override {
     if (!settings_.listen_tcp.empty()) ASPEN_CHECK(listen(endpoint, address));
+    if (settings_.relay && !settings_.accepts_relay(context_.identity.membership))
+      return fail(Code::PERMISSION_DENIED, "`relay` needs a ticket without a scope or a list of permissions");
     gateways_.read_ticket(ticket_peers);
     if (endpoint == nullptr || endpoint->paths() == nullptr) return {};
     Directory& directory = *this;
@@ -135,7 +138,7 @@ std::vector<net::Subprotocol> RelaysDriver::subprotocols() {
 Result<> RelaysDriver::listen(net::Endpoint* endpoint, const std::string& address) {
   if (endpoint == nullptr)
     return fail(Code::INVALID_ARGUMENT, "an embedded node has no network; leave out `listen_tcp`");
-  if (!may_be_gateway(context_.identity.membership))
+  if (!may_relay(context_.identity.membership))
     return fail(Code::PERMISSION_DENIED,
                 "`listen_tcp` needs a ticket without a scope or a list of permissions");
   if (endpoint->paths() == nullptr || endpoint->paths()->tunnels() == nullptr) return {};  // it is simulated
@@ -199,26 +202,28 @@ rt::Task<Result<>> RelaysDriver::follow_urls(rt::Cx& cx) {
 void RelaysDriver::changed(const mesh::Peer& peer) {
   if (peer.id() == context_.identity.id()) return;
   if (gateways_.update(peer)) ++urls_learned_;
-  const bool forwards = peer.live() && peer.record.reach.relay;
+  const bool forwards = peer.live() && peer.record.reach.relay && settings_.accepts_relay(peer.membership);
   const bool news = forwards ? relays_.insert(peer.id()).second : relays_.erase(peer.id()) > 0;
   if (news && traversal_) traversal_->neighbours().relays_changed();
 }
 
 module::Counters RelaysDriver::status() const {
   const Statistics counted = traversal_ ? traversal_->host().statistics : Statistics();
-  return {{"known_relays", relays_.size()},
-          {"home_relays", traversal_ ? traversal_->neighbours().homes().size() : 0},
-          {"relayed_connections", traversal_ ? traversal_->relayed_connections() : 0},
-          {"urls_learned_total", urls_learned_},
-          {"tunnels", tunnels() != nullptr ? tunnels()->size() : 0},
-          {"forwarded_packets_total", counted.forwarded_packets},
-          {"forwarded_bytes_total", counted.forwarded_bytes},
-          {"dropped_packets_total", counted.dropped_packets},
-          {"refused_packets_total", counted.refused_packets},
-          {"invalid_packets_total", counted.invalid_packets},
-          {"fallbacks_total", counted.fallbacks},
-          {"punch_attempts_total", counted.punch_attempts},
-          {"punch_successes_total", counted.punch_successes}};
+  module::Counters counters{{"known_relays", relays_.size()},
+                            {"home_relays", traversal_ ? traversal_->neighbours().homes().size() : 0},
+                            {"relayed_connections", traversal_ ? traversal_->relayed_connections() : 0},
+                            {"urls_learned_total", urls_learned_},
+                            {"tunnels", tunnels() != nullptr ? tunnels()->size() : 0},
+                            {"forwarded_packets_total", counted.forwarded_packets},
+                            {"forwarded_bytes_total", counted.forwarded_bytes},
+                            {"dropped_packets_total", counted.dropped_packets},
+                            {"refused_packets_total", counted.refused_packets},
+                            {"invalid_packets_total", counted.invalid_packets},
+                            {"fallbacks_total", counted.fallbacks},
+                            {"punch_attempts_total", counted.punch_attempts},
+                            {"punch_successes_total", counted.punch_successes}};
+  if (traversal_) traversal_->forwarded_pairs().report(counters, context_.executor.now());
+  return counters;
 }
 
 // Empty if the node is not connected, or directly over UDP.
@@ -321,7 +326,8 @@ rt::Task<Result<NatStatus>> RelaysDriver::nat(rt::Cx& cx) {
 
 Result<std::unique_ptr<Relays>> Relays::make(const module::Context& context, mesh::Mesh& mesh,
                                              const module::NetworkOptions& options) {
-  ASPEN_TRY(const Settings settings, Settings::from(options));
+  ASPEN_TRY(const Settings settings,
+            Settings::from(options, context.defaults.is_on(defaults::kStrictForwarding)));
   return std::make_unique<RelaysDriver>(context, mesh, settings);
 }
 

@@ -39,7 +39,6 @@ class NatSocket final : public net::DatagramSocket {
     mapping.socket->commit(size, to);
   }
   void flush() override {}
-  bool blocked() const override { return false; }
   void receive(const Receive& packet) override {
     arrived_->socket->receive([&](const net::Address& from, BytesView bytes) {
       if (arrived_->contacted.contains(from.to_string())) packet(from, bytes);
@@ -75,6 +74,7 @@ struct TestHost final : net::TestNode, Directory {
   const std::set<NodeId>& relays() const override { return known_relays; }
   std::vector<NodeId> home_relays(const NodeId& node) const override;
   std::vector<std::string> addresses(const NodeId& node) const override;
+  std::vector<NodeId> members() const override { return known_members; }
   void dial(const NodeId& node) override;
   void publish(mesh::Reach given) override { reach = std::move(given); }
   std::vector<GatewayUrl> gateways() const override;
@@ -89,6 +89,7 @@ struct TestHost final : net::TestNode, Directory {
   const std::string public_host;
   NatSocket* gateway = nullptr;
   std::set<NodeId> known_relays;
+  std::vector<NodeId> known_members;
   mesh::Reach reach;
   std::unique_ptr<Traversal> traversal;
 };
@@ -138,6 +139,7 @@ struct World {
   rt::Executor executor{env};
   net::SimulatedNetwork network;
   SimulatedWeb web;
+  crypto::AllowList allow;  // of the next host's ticket
   std::vector<GatewayUrl> gateways;
   std::set<std::pair<std::string, std::string>> cuts;
   std::set<std::string> dead;
@@ -148,6 +150,11 @@ inline TestHost::TestHost(World& owner, uint8_t number, NatClass kind, const Set
     : TestNode(number), world(owner), nat(kind), public_host(fmt::format("198.18.0.{}", number)) {
   options.idle_timeout = options.unreachable_after = 2 * kSecond;  // the shortest that a node can have
   options.keep_alive = 500 * kMillisecond;
+  if (!world.allow.empty()) {
+    crypto::Grant grant{.kind = crypto::GrantKind::node, .subject = id(), .roles = crypto::kRoleClient};
+    grant.allow = std::exchange(world.allow, {});
+    options.membership = {crypto::issue(net::root_key().id(), {}, net::root_key(), grant).value()};
+  }
   options.subprotocols.push_back(
       {.id = module::kRelay,
        .on_datagram = [this](auto& from, BytesView datagram) { traversal->receive_relay(from, datagram); }});

@@ -20,6 +20,7 @@ class Traversal final : private net::PathOwner {
   const Host& host() const { return host_; }
   Neighbours& neighbours() { return neighbours_; }
   const Gateways& gateways() const { return gateways_; }
+  const ForwardedPairs& forwarded_pairs() const { return forwarder_.pairs(); }
   size_t relayed_connections() const;
 
  private:

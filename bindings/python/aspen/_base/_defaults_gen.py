@@ -18,6 +18,7 @@ class Defaults(NamedTuple):
     stray_calls: str
     store: str
     forward: str
+    strict_forwarding: bool
     failed_messages: str
     empty_groups: str
     changed_resend: str
@@ -90,6 +91,7 @@ UNSTATED = Defaults(
     stray_calls="same_kind",
     store="environment",
     forward="members",
+    strict_forwarding=False,
     failed_messages="drop",
     empty_groups="skip",
     changed_resend="skip",
@@ -162,6 +164,7 @@ BY_RELEASE = {
         stray_calls="stay",
         store="default",
         forward="none",
+        strict_forwarding=False,
         failed_messages="drop",
         empty_groups="skip",
         changed_resend="skip",
@@ -233,6 +236,7 @@ BY_RELEASE = {
         stray_calls="stay",
         store="environment",
         forward="none",
+        strict_forwarding=False,
         failed_messages="drop",
         empty_groups="skip",
         changed_resend="skip",
@@ -304,6 +308,7 @@ BY_RELEASE = {
         stray_calls="route",
         store="environment",
         forward="all",
+        strict_forwarding=False,
         failed_messages="retry",
         empty_groups="wait",
         changed_resend="refuse",
@@ -375,6 +380,7 @@ BY_RELEASE = {
         stray_calls="route",
         store="environment",
         forward="all",
+        strict_forwarding=True,
         failed_messages="retry",
         empty_groups="wait",
         changed_resend="refuse",
