@@ -139,8 +139,8 @@ class BenchTest(unittest.TestCase):
     @unittest.skipUnless(os.access("/dev/net/tun", os.R_OK | os.W_OK), "needs /dev/net/tun")
     def test_distance(self):
         document = run("distance", [0, 1], "--loss", "0.01", "--mbit", "20")
-        self.assertEqual([goal["ratio"] > 0 for goal in document["goals"]], [True] * 3)
-        transfer, members, memory = document["rows"].values()
+        self.assertEqual([goal["ratio"] > 0 for goal in document["goals"]], [True] * 5)
+        transfer, _longer, _starved, members, memory = document["rows"].values()
         # No machine is so fast that it beats the link.
         for result in transfer.values():
             self.assertLess(result["per_s"], 20e6 / 8 / 2**20)

@@ -240,6 +240,7 @@ class Cluster:
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
+                env={**os.environ, "LD_PRELOAD": self.tools["preload"]},  # for the stock socket buffers
                 preexec_fn=tie_to_parent,
                 start_new_session=True,
             )

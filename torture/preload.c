@@ -1,10 +1,13 @@
 /* Applies the faults of fault_shim.h to the process that it is preloaded into.
  *
  * The kernel can give a process its own monotonic clock (time namespaces) but not its own wall clock, so this
- * adds an offset to what the process reads. A sync waits before it starts; reads and plain writes do not. */
+ * adds an offset to what the process reads. A sync waits before it starts; reads and plain writes do not.
+ *
+ * Socket buffers always get Linux's stock limit, which a network namespace cannot set for itself. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
+#include <sys/socket.h>
 #include <sys/time.h>
 #include <sys/uio.h>
 
@@ -14,6 +17,7 @@ static __typeof__(clock_gettime)* real_clock_gettime;
 static __typeof__(fsync)* real_fsync;
 static __typeof__(fdatasync)* real_fdatasync;
 static __typeof__(pwritev64v2)* real_pwritev64v2;
+static __typeof__(setsockopt)* real_setsockopt;
 static const volatile struct Faults* faults;
 
 /* Each wrapper calls this too, because another library's constructor may run first. */
@@ -23,7 +27,16 @@ __attribute__((constructor)) static void begin(void) {
   real_fsync = dlsym(RTLD_NEXT, "fsync");
   real_fdatasync = dlsym(RTLD_NEXT, "fdatasync");
   real_pwritev64v2 = dlsym(RTLD_NEXT, "pwritev64v2");
+  real_setsockopt = dlsym(RTLD_NEXT, "setsockopt");
   faults = map_faults();
+}
+
+int setsockopt(int socket, int level, int name, const void* value, socklen_t size) {
+  static const int kStockBufferBytes = 212992;
+  begin();
+  const int is_buffer = level == SOL_SOCKET && (name == SO_SNDBUF || name == SO_RCVBUF);
+  if (is_buffer && *(const int*)value > kStockBufferBytes) value = &kStockBufferBytes;
+  return real_setsockopt(socket, level, name, value, size);
 }
 
 int fsync(int file) {

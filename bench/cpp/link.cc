@@ -2,12 +2,12 @@
 // it.
 //
 //   bench_link forward --round-trip-ms 30 --loss 0.01 --mbit 200 --queue-bytes 750000 --seed 1
-//                      [--reordered 0.05] [--ethernet 1]
+//                      [--reordered 0.05] [--ethernet 1] [--first-round-trip-ms 1]
 //
 // It makes the tun device `far` in the caller's network namespace and `near` in a new one, prints a line, and
 // forwards IPv4 packets between them until it is killed. In each direction a packet waits in a drop-tail
 // queue, is sent at the link's rate, and is then lost or delayed. The devices have no offloads, so the kernel
-// hands over TCP and UDP alike in packets of at most 1,500 bytes.
+// hands over TCP and UDP alike in packets of at most 1,500 bytes. --first-round-trip-ms holds until SIGUSR1.
 #include <fcntl.h>
 #include <linux/if_tun.h>
 #include <net/if.h>
@@ -20,6 +20,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <csignal>
 #include <deque>
 #include <random>
 #include <system_error>
@@ -39,6 +40,12 @@ constexpr size_t kOvertakers = 3;  // of a reordered packet
 // A busy link is served in batches, because a wake-up costs more than a packet.
 constexpr nanoseconds kBatchTime = std::chrono::microseconds(150);
 constexpr nanoseconds kWaitMax = std::chrono::milliseconds(500);
+
+volatile std::sig_atomic_t has_grown = 0;
+
+nanoseconds one_way(double round_trip_ms) {
+  return nanoseconds(static_cast<int64_t>(round_trip_ms * 1e6 / 2));
+}
 
 void require_call(bool succeeded, const std::string& what) {
   if (!succeeded) require(false, what + ": " + std::generic_category().message(errno));
@@ -65,7 +72,8 @@ class Direction {
       : from_(from),
         to_(to),
         ns_per_byte_(8e3 / options.number("--mbit")),
-        delay_(static_cast<int64_t>(options.number("--round-trip-ms") * 1e6 / 2)),
+        delay_(one_way(options.number("--round-trip-ms"))),
+        first_delay_(options.has("--first-round-trip-ms") ? one_way(options.number("--first-round-trip-ms")) : delay_),
         queue_time_(time_to_send(options.count("--queue-bytes"))),
         lost_(options.number("--loss")),
         reordered_(options.has("--reordered") ? options.number("--reordered") : 0),
@@ -112,7 +120,7 @@ class Direction {
     const Clock::time_point sent = std::max(idle_from_, now) + time_to_send(packet.size);
     if ((!ethernet_ && packet.data[0] >> 4 != 4) || sent - now > queue_time_) return true;
     idle_from_ = sent;
-    packet.due = sent + delay_;
+    packet.due = sent + (has_grown != 0 ? delay_ : first_delay_);
     if (!lost_(random_)) packets_.push_back(packet);
     if (packets_.size() > kOvertakers && reordered_(random_))
       std::rotate(packets_.end() - kOvertakers - 1, packets_.end() - kOvertakers, packets_.end());
@@ -123,6 +131,7 @@ class Direction {
   const int to_;
   const double ns_per_byte_;
   const nanoseconds delay_;
+  const nanoseconds first_delay_;
   const nanoseconds queue_time_;
   std::bernoulli_distribution lost_;
   std::bernoulli_distribution reordered_;
@@ -137,6 +146,7 @@ class Direction {
   require_call(unshare(CLONE_NEWNET) == 0, "cannot make a network namespace");
   const int there = open_tun("near", is_ethernet(options));
   setpriority(PRIO_PROCESS, 0, -15);  // if allowed: waiting for a core would add to the delay
+  std::signal(SIGUSR1, [](int /*signal*/) { has_grown = 1; });
   const uint64_t seed = options.count("--seed");
   Direction out(here, there, options, 2 * seed);
   Direction back(there, here, options, 2 * seed + 1);

@@ -3,6 +3,7 @@
 `Link.connect` returns the command that runs a program in the second one, where its address is FAR instead of NEAR.
 """
 
+import signal
 from dataclasses import dataclass
 
 from measuring.harness import Trial, program
@@ -20,10 +21,12 @@ class Link:
     queue: float = 1  # of the bottleneck, in bandwidth-delay products
     reordered: float = 0  # the share of packets that the next three overtake
     subnet: bool = False  # an Ethernet that both ends are on, instead of a route
+    first_round_trip_ms: float | None = None  # holds until the measurement begins
 
     def __str__(self) -> str:
         loss = f"{self.loss * 100:g}%" if self.loss else "no"
-        return f"{self.mbit:g} Mbit/s, {self.round_trip_ms:g} ms, {loss} loss"
+        first = "" if self.first_round_trip_ms is None else f"{self.first_round_trip_ms:g} ms and then "
+        return f"{self.mbit:g} Mbit/s, {first}{self.round_trip_ms:g} ms, {loss} loss"
 
     @property
     def bytes_per_s(self) -> float:
@@ -33,11 +36,14 @@ class Link:
         """Makes the link, until the trial ends. Returns the command that runs another at its far end."""
         queue_bytes = max(round(self.queue * self.bytes_per_s * self.round_trip_ms / 1000), 2 * MTU)
         command = [program(f"{programs}/bench_link"), "forward"]
+        if self.first_round_trip_ms is not None:
+            command += ["--first-round-trip-ms", str(self.first_round_trip_ms)]
         forwarder = trial.start(command, round_trip_ms=self.round_trip_ms, loss=self.loss, mbit=self.mbit,
                                 queue_bytes=queue_bytes, reordered=self.reordered, ethernet=int(self.subnet),
                                 seed=trial.round_number)  # fmt: skip
         trial.processes.remove(forwarder)  # its CPU time is no system's
         forwarder.read()
+        trial.when_measuring.append(lambda: forwarder.popen.send_signal(signal.SIGUSR1))
         far = ["nsenter", f"--net=/proc/{forwarder.popen.pid}/ns/net"]
         for enter, device, own, other in ([], "far", NEAR, FAR), (far, "near", FAR, NEAR):
             address = f"{own}/24" if self.subnet else f"{own} peer {other}"

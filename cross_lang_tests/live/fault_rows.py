@@ -5,10 +5,12 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple, cast
 
 import pytest
+from fault_paths import add_slow_clients, lengthen_paths, make_port_stale, starve
 from fault_support import HUNG, MEMBERS, ROLES, FaultWorld, both_ways
 
 ROWS_AT_ONCE = 7
@@ -116,6 +118,10 @@ FAULTS = [
     *(cut(f"cut-{a}-and-{b}", both_ways(a, b)) for a, b in PAIRS),
     *(cut(f"cut-{a}-to-{b}", [(a, b)]) for pair in PAIRS for a, b in both_ways(*pair)),
     cuts_in_turn(),
+    Fault("slow-clients", add_slow_clients, seconds=20, verify=lambda world: world.ask("host", "changed_terms")),
+    Fault("stale-nat-entry", make_port_stale, seconds=5, suspends=("host", "members")),
+    *(Fault(f"longer-paths-{role}", partial(lengthen_paths, role=role)) for role in ("leader", "client")),
+    *(Fault(f"starved-{role}", partial(starve, role=role)) for role in ("leader", "host")),
     *(sick_disk("slow-disk", role, 1) for role in SICK_ROLES),
     *(sick_disk("hung-disk", role, HUNG) for role in SICK_ROLES),
     Fault("all-disks-slow", slow_all_disks, seconds=20, verify=lambda world: world.ask("host", "changed_terms")),

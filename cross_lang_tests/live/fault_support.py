@@ -1,6 +1,7 @@
 """Three members, a host and a client, each in its own network namespace, with a hub that can cut any pair.
 
-The members run with torture's fault shim, which can delay their syncs and shift their clocks.
+The members run with torture's fault shim, which can delay their syncs and shift their clocks. It gives
+every process the socket buffers of a stock kernel.
 """
 
 import itertools
@@ -50,6 +51,10 @@ class NumberedNetwork(NatNetwork):  # type: ignore[misc]
         with self.sweeping:  # or two threads would delete the same abandoned namespace
             super().up()
 
+    def add_host(self, host: str) -> str:
+        """Returns its namespace, which has no link yet."""
+        return str(self._add(self.namespace(host), routes=False))
+
 
 class FaultWorld(World):
     """The roles in `released` run RELEASE. The host and the client are programs/fault_host.py and fault_client.py."""
@@ -61,6 +66,7 @@ class FaultWorld(World):
         self.preload = build_preload(directory)
         self.faults = {member: FaultSwitch(directory / f"{member}.faults") for member in MEMBERS}
         self.environment.pop("ASPEN_DEFAULTS", None)
+        self.environment["LD_PRELOAD"] = str(self.preload)
 
     def __exit__(self, *_: object) -> None:
         super().__exit__()
@@ -97,6 +103,9 @@ class FaultWorld(World):
     def answer(self, host: str) -> Any:
         assert select.select([self.processes[host].stdout], [], [], ANSWER_SECONDS_MAX)[0], f"the {host} hangs"
         return super().answer(host)
+
+    def shell(self, host: str, *lines: str) -> None:
+        self.output(host, "sh", "-ec", "\n".join(lines))
 
     def cut(self, ways: Collection[tuple[str, str]], verdict: str = "drop") -> None:
         """From now on the hub stops the packets of these (from, to) pairs, and no others."""

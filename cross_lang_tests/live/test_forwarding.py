@@ -66,6 +66,23 @@ def test_a_forwarded_path_becomes_direct_again(world: FaultWorld, forward: str, 
     assert attempt(world, operation) == "ok"
 
 
+@pytest.mark.parametrize(("release", "forwards"), [("0.4", True), ("0.5", False)])
+def test_a_gateway_obeys_forward_and_doctor_lists_its_pairs(world: FaultWorld, release: str, forwards: bool) -> None:
+    world.start_all("--forward", "members", "--listen-tcp", "0.0.0.0:7080", "--defaults", release)
+    world.cut(both_ways("client", "host"))
+    assert (attempt(world, "call", timeout=10 if forwards else 3) == "ok") == forwards
+    lines = [line for line in world.aspen("follower", "doctor").stdout.splitlines() if "forwards between" in line]
+    pair = [world.ids[role][SHORT_ID] for role in ("client", "host")]
+    assert any(" and ".join(order) in line for line in lines for order in (pair, pair[::-1])) == forwards, lines
+
+
+def test_doctor_names_the_stock_socket_buffers_and_a_missing_route(world: FaultWorld) -> None:
+    world.start_all()
+    assert "net.core.rmem_max" in world.aspen("follower", "doctor").stdout
+    world.shell("client", "ip route del default")
+    assert "Network is unreachable" in world.aspen("client", "kv", "get", "key", "--timeout", "1s").stderr
+
+
 def test_the_options_are_checked(world: FaultWorld) -> None:
     world.start_all()
     for seconds in 2, 3600:
