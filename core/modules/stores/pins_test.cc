@@ -70,7 +70,9 @@ TEST_F(StorePinsTest, RandomTransactionsPinAsInTheDefaultStore) {
   TestNode orders = in(admin(), "orders");
   for (int round = 0; round < 60; ++round) {
     const kv::Command command{.transaction = make(make, 0)};
-    ASSERT_EQ(orders.write(command).value().succeeded, admin().write(command).value().succeeded);
+    // First, because it is refused if it removes a pin that only the default store has.
+    const bool succeeded = orders.write(command).value().succeeded;
+    ASSERT_EQ(admin().write(command).value().succeeded, succeeded);
     for (const std::string& digest : digests) {
       Names wanted;
       const Names found = pins_of(digest);
