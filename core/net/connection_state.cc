@@ -15,7 +15,10 @@ void DialRace::finish(const Link* winner) {
 }
 
 ConnectionState::ConnectionState(EndpointImpl& endpoint, const NodeId& peer, rt::Executor& executor)
-    : owner(endpoint), peer_id(peer), wait(executor, [this] { owner.dial_timed_out(*this); }) {}
+    : owner(endpoint),
+      peer_id(peer),
+      wait(executor, [this] { owner.dial_timed_out(*this); }),
+      unanswered(executor, [this] { owner.try_spare_port(*this); }) {}
 
 Endpoint& ConnectionState::endpoint() {
   return *owner.face;

@@ -76,6 +76,7 @@ struct ConnectionState final : Connection {
   std::optional<Error> why;
   // Gives up a dial that has no link: no address answered, or the other side's dial never came.
   rt::Timer wait;
+  rt::Timer unanswered;  // until a dial tries a spare port, and then until it takes it
 };
 
 }  // namespace aspen::net

@@ -10,7 +10,6 @@
 #include <functional>
 
 #include "core/base/bytes.h"
-#include "core/base/time.h"
 #include "core/net/address.h"
 
 namespace aspen::net {
@@ -65,8 +64,8 @@ class DatagramSocket {
   virtual void flush() = 0;
   // The queue towards this peer is full: what was committed waits, and more is better made after `writable`.
   virtual bool blocked(const Address& /*to*/) const { return false; }
-  // The errno of the last send to there that has failed since then, or 0.
-  virtual int send_error(const Address& /*to*/, TimeNs /*since*/) const { return 0; }
+  // The errno of the last send to there that has failed in the last seconds, or 0.
+  virtual int send_error(const Address& /*to*/) const { return 0; }
   // Another local port, opened in the last seconds, for the `source` of commit_from(). It stays open while it
   // is used. 0 if there is none.
   virtual uint16_t spare_port() { return 0; }

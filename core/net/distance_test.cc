@@ -100,6 +100,16 @@ TEST_F(DistanceTest, FillsAPathThatHasGrownLonger) {
   EXPECT_GT(utilization(10), 0.8);  // which needs a window of over 1 MiB
 }
 
+TEST_F(DistanceTest, FillsAPathAtEachLengthThatItGrowsTo) {
+  connect(1e6, 5 * kMillisecond, 0);
+  start_bulk(1, 1u << 20);
+  for (const int milliseconds : {5, 60, 160, 260}) {
+    lengthen(milliseconds * kMillisecond);
+    run(kSecond, [] { return false; });
+    EXPECT_GT(utilization(30), 0.8) << milliseconds;
+  }
+}
+
 TEST_F(DistanceTest, AMoveStartsTheEstimatesAfresh) {
   connect(20e6, 20 * kMillisecond, 0);
   start_bulk(1, 16u << 20);
@@ -128,13 +138,14 @@ TEST(ShortestRoundTripTest, ExpiresOnlyIfItStaysOutOfReachAndThenRarely) {
       count += shortest.add(sample, now) ? 1 : 0;
     return count;
   };
-  EXPECT_EQ(expiries(10 * kMillisecond, kSecond) + expiries(30 * kMillisecond, 60 * kSecond), 0);
-  EXPECT_EQ(expiries(kSecond, 400 * kMillisecond) + expiries(30 * kMillisecond, kSecond), 0);
+  EXPECT_EQ(expiries(10 * kMillisecond, kSecond) + expiries(25 * kMillisecond, 60 * kSecond), 0);
+  EXPECT_EQ(expiries(kSecond, 400 * kMillisecond) + expiries(25 * kMillisecond, kSecond), 0);
   EXPECT_EQ(shortest.value(), 10 * kMillisecond);
   EXPECT_EQ(expiries(80 * kMillisecond, kSecond), 1);
   EXPECT_EQ(shortest.value(), 80 * kMillisecond);
   EXPECT_EQ(expiries(kMillisecond, kSecond) + expiries(80 * kMillisecond, 8 * kSecond), 0);
-  EXPECT_EQ(expiries(80 * kMillisecond, kSecond), 1);
+  EXPECT_EQ(expiries(80 * kMillisecond, 2 * kSecond), 1);
+  EXPECT_EQ(expiries(200 * kMillisecond, 2 * kSecond), 1);
 }
 
 TEST(WindowGrowthTest, StaysWithinTheBudgetAndShrinksWithTheRate) {

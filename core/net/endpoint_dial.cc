@@ -1,7 +1,12 @@
 // The part of EndpointImpl that dials. A dial races one handshake per address of the peer. The first to prove
 // the peer's key wins and alone sends a hello, so the peer sees one connection.
+//
+// A NAT keeps an entry that leads nowhere for as long as packets match it. So a dial without an answer also
+// starts handshakes from a spare port. When one succeeds, the usual port gets a last chance, so that it
+// stays in use if both work.
 #include <algorithm>
 
+#include "core/base/mutant.h"
 #include "core/net/endpoint_impl.h"
 #include "core/net/limits.h"
 
@@ -39,6 +44,7 @@ Result<Connection*> EndpointImpl::connect(const NodeId& peer, const std::string&
     }
     state.race.note(added.error());
   }
+  await_answer(state);
   absences_.dial_began(peer, executor_.now());
   if (path_owner_ != nullptr) path_owner_->dial_began(peer);
   return &state;
@@ -47,7 +53,10 @@ Result<Connection*> EndpointImpl::connect(const NodeId& peer, const std::string&
 // These handshakes send no hello, which would replace the connection. They only find out who is at an
 // address.
 void EndpointImpl::redial(ConnectionState& state, const std::string& address) {
-  if (!state.detector()->dialing()) state.race.finish(nullptr);
+  if (!state.detector()->dialing()) {
+    state.race.finish(nullptr);
+    await_answer(state);
+  }
   state.detector()->begin_dial();
   if (!is_tunnel_url(address)) std::ignore = add_to_race(state, address);
 }
@@ -111,9 +120,49 @@ void EndpointImpl::resolved(const std::string& name, const Resolver::Addresses& 
   }
 }
 
+// A dialer that the peer slows down waits for one period.
+void EndpointImpl::await_answer(ConnectionState& state) {
+  if (ASPEN_MUTANT("net-keeps-its-port")) return;
+  state.unanswered.arm(executor_.env().now() + (2 * FailedAttempts::kPeriod) +
+                       handshake_allowance(executor_));
+}
+
+void EndpointImpl::try_spare_port(ConnectionState& state) {
+  const auto secured = std::ranges::find(state.race.links, LinkPhase::secured, &Link::phase);
+  if (secured != state.race.links.end()) return take(**secured);
+  std::vector<Address> silent;
+  if (state.connected() && state.detector()->dialing() && state.link->path().is_udp())
+    silent.push_back(state.link->path().route().address);
+  for (const Link* link : state.race.links) {
+    if (link->route() == nullptr && !link->was_heard() && std::ranges::count(silent, link->remote()) == 0)
+      silent.push_back(link->remote());
+  }
+  const uint16_t port = silent.empty() ? 0 : socket_->spare_port();
+  if (port == 0) return;
+  for (const Address& address : silent) {
+    Result<std::unique_ptr<Link>> link = Link::dial(context_, address, state.peer_id);
+    if (!link) return;
+    (*link)->use_port(port);
+    (*link)->connection = &state;
+    state.race.links.push_back(&adopt(*std::move(link)));
+  }
+}
+
+void EndpointImpl::give_last_chance(const Link& spare) {
+  constexpr DurationNs kLastChanceTime = 200 * kMillisecond;
+  ConnectionState& state = *spare.connection;
+  if (state.connected()) state.link->ping_via(state.link->path().route());
+  for (Link* link : state.race.links) link->repeat_first_packet();
+  state.unanswered.arm(executor_.env().now() + kLastChanceTime + spare.round_trip());
+}
+
 void EndpointImpl::handshake_failed(ConnectionState& state, Link& link) {
   link.connection = nullptr;
   std::erase(state.race.links, &link);
+  // A spare port does not prolong the dial.
+  const auto only_tries = [](const Link* one) { return one->path().spare_port() != 0 && !one->was_heard(); };
+  if (!state.connected() && std::ranges::all_of(state.race.links, only_tries))
+    DialRace{.links = std::exchange(state.race.links, {})}.finish(nullptr);
   state.race.failure = link.why();
   if (state.race.send_problem.empty()) state.race.send_problem = link.send_problem();
   if (state.connected() && link.why().code == Code::WRONG_PEER && !state.link->closed()) {

@@ -105,10 +105,8 @@ void EndpointImpl::receive(const Address& from, BytesView packet, TimeNs now) {
   }
   if (status != 0) return;  // not QUIC
   if (auto found = cids_.find(as_bytes(header.dcid, header.dcidlen)); found != cids_.end()) {
-    Link& link = *found->second;
-    if (arriving_ != nullptr) return link.receive(link.remote(), packet, now);
-    if (link.path().tries_ports() && link.path().goes_to(from)) link.keep_port(socket_->arrived_at().port());
-    return link.receive(from, packet, now);
+    found->second->receive(arriving_ != nullptr ? found->second->remote() : from, packet, now);
+    return;
   }
   if (packet.starts_with(kRawPrefix)) {
     if (path_owner_ == nullptr || arriving_ != nullptr) return;

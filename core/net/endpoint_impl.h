@@ -50,6 +50,7 @@ class EndpointImpl final : public LinkOwner, public Paths, public std::enable_sh
   void close(Code code, std::string_view reason, std::function<void()> done);
   void close_connection(ConnectionState& state, Code code, std::string_view reason);
   void dial_timed_out(ConnectionState& state);
+  void try_spare_port(ConnectionState& state);
 
   // Paths; endpoint_paths.cc.
   void set_owner(PathOwner& owner) override { path_owner_ = &owner; }
@@ -147,6 +148,9 @@ class EndpointImpl final : public LinkOwner, public Paths, public std::enable_sh
   Result<> dial(ConnectionState& state, const Address& address);
   void dial_all(ConnectionState& state, const std::vector<Address>& addresses);
   void resolved(const std::string& name, const Resolver::Addresses& addresses);
+  void await_answer(ConnectionState& state);
+  void give_last_chance(const Link& spare);
+  void take(Link& link);
   void handshake_failed(ConnectionState& state, Link& link);
   bool waits_for_relays(ConnectionState& state);
   void end_if_lost(ConnectionState& state);

@@ -3,6 +3,7 @@
 
 #include "core/base/buggify.h"
 #include "core/base/log.h"
+#include "core/base/mutant.h"
 #include "core/net/endpoint_impl.h"
 namespace aspen::net {
 
@@ -99,9 +100,18 @@ void EndpointImpl::refuse(Link& link, const Error& why) {
 
 void EndpointImpl::link_secured(Link& link) {
   if (!link.dialed()) return;
+  if (link.path().spare_port() != 0 && !ASPEN_MUTANT("net-spare-port-first")) return give_last_chance(link);
+  take(link);
+}
+
+// For a dialed link that has proved the peer's key.
+void EndpointImpl::take(Link& link) {
   if (const ConnectionState& state = *link.connection; state.connected()) {
     // A peer that has restarted there answers with a stateless reset.
-    state.link->ping_via({.peer = state.peer_id, .address = link.remote()});
+    state.link->ping_via(link.path().route());
+    const bool same_way = state.link->dialed() && state.link->path().goes_to(link.remote());
+    if (same_way && link.path().spare_port() != 0 && state.liveness() == Liveness::unreachable)
+      state.link->use_port(link.path().spare_port());
     return link.close(Error(Code::CANCELLED, "the peer has a connection"), kWireDuplicate, {});
   }
   attach(*link.connection, link);

@@ -5,14 +5,10 @@
 #include "core/base/buggify.h"
 #include "core/base/limits.h"
 #include "core/net/connection_state.h"
-#include "core/net/failed_attempts.h"
 #include "core/net/limits.h"
 #include "core/net/quic.h"
 namespace aspen::net {
 namespace {
-
-// After this time, a dial also tries from another port. A dialer that the peer slows down waits for less.
-constexpr DurationNs kOwnPortTime = 2 * FailedAttempts::kPeriod;
 
 Path first_path(const LinkContext& context, const Address& remote, const Address& source,
                 const Route* route) {
@@ -150,9 +146,6 @@ void Link::handle_timer(TimeNs now) {
                  "the handshake took too long");
   }
   if (phase_ < LinkPhase::established && now >= handshake_silence_ends()) return fail(NGTCP2_ERR_IDLE_CLOSE);
-  if (dialed_ && heard_at_ == created_at_ &&
-      now - created_at_ >= kOwnPortTime + handshake_allowance(context_.executor))
-    repeat_from_both_ports();
   after_call(ngtcp2_conn_handle_expiry(quic_, quic_time(now)));
   if (!closed()) mark_dirty();
 }

@@ -132,6 +132,7 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   std::string where() const { return path_.route().to_string(); }
   bool got_retry() const { return got_retry_; }
   TimeNs heard_at() const { return heard_at_; }
+  bool was_heard() const { return heard_at_ != created_at_; }
   Hash secret() const { return tls_->export_secret(); }
   DurationNs round_trip() const;
   size_t packet_bytes(TimeNs now) const;
@@ -145,9 +146,8 @@ class Link final : public rt::ListNode<LinkReadyTag>,
 
   // In link_path.cc.
   void set_route(Route route);
-  // Requires: path().tries_ports().
-  void keep_port(uint16_t port) { path_.keep_port(port); }
-  // Why packets have not left since the peer was last heard. Empty if nothing is known.
+  void use_port(uint16_t port);
+  // Why packets do not reach a peer that is silent. Empty if nothing is known.
   std::string send_problem() const;
 
   // In link_liveness.cc.
@@ -237,7 +237,6 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   void restart_congestion_control(DurationNs round_trip);
   void follow_peer();
   void note_round_trip(DurationNs sample, TimeNs now);
-  void repeat_from_both_ports();
   // The socket's reserved room has `packet`, which QUIC has addressed to `to`.
   void transmit(BytesView packet, const Address& to);
 

@@ -40,7 +40,6 @@ void Link::ping() {
   } else if (liveness_.state() != Liveness::answering && !ASPEN_MUTANT("net-silent-link-backs-off")) {
     ping_via(path_.route());
   }
-  if (liveness_.state() == Liveness::unreachable) repeat_from_both_ports();
   ping_due_ = true;
   mark_dirty();
 }

@@ -35,13 +35,9 @@ void Link::note_round_trip(DurationNs sample, TimeNs now) {
   if (sample > 0 && path_.shortest.add(sample, now)) restart_congestion_control(sample);
 }
 
-// A NAT keeps an entry that leads nowhere for as long as packets match it. The usual port goes first, so it
-// stays in use if both work: the peer ignores the second copy.
-void Link::repeat_from_both_ports() {
-  const std::optional<Route> spare = path_.try_spare_port(context_.socket);
-  if (!spare) return;
-  ping_via(path_.route());
-  ping_via(*spare);
+void Link::use_port(uint16_t port) {
+  path_.use_port(port);
+  if (phase_ == LinkPhase::established) ping();
 }
 
 void Link::transmit(BytesView packet, const Address& to) {
@@ -51,7 +47,8 @@ void Link::transmit(BytesView packet, const Address& to) {
 }
 
 std::string Link::send_problem() const {
-  const int error = path_.is_udp() ? context_.socket.send_error(path_.route().address, heard_at_) : 0;
+  if (!path_.is_udp() || (was_established_ && liveness_.state() == Liveness::answering)) return {};
+  const int error = context_.socket.send_error(path_.route().address);
   if (error == 0) return {};
   if (error == EMSGSIZE)
     return fmt::format("packets are too large for the route to {}, which needs an MTU of 1,280", where());

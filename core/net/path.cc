@@ -1,7 +1,5 @@
 #include "core/net/path.h"
 
-#include "core/base/mutant.h"
-
 namespace aspen::net {
 
 Path::Path(const DatagramSocket& socket, Route route, bool routed, size_t packet_bytes_max)
@@ -25,20 +23,6 @@ bool Path::adopt(const Route& route) {
   route_ = route;
   routed_ = true;
   return true;
-}
-
-std::optional<Route> Path::try_spare_port(DatagramSocket& socket) {
-  const uint16_t port = is_udp() && !ASPEN_MUTANT("net-keeps-its-port") ? socket.spare_port() : 0;
-  if (port == 0) return std::nullopt;
-  tries_ports_ = true;
-  Route other = route_;
-  other.source = route_.source.with_port(port);
-  return other;
-}
-
-void Path::keep_port(uint16_t port) {
-  tries_ports_ = false;
-  route_.source = route_.source.with_port(port);
 }
 
 size_t Path::due_probe_bytes(const DatagramSocket& socket, size_t wire_bytes, TimeNs now) {

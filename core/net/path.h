@@ -38,12 +38,10 @@ class Path {
   // Makes it routed, if `route` takes the same way.
   bool adopt(const Route& route);
   void follow_port(uint16_t port) { route_.address = route_.address.with_port(port); }
-
-  // This route from a spare port of the socket. Nothing if there is none.
-  std::optional<Route> try_spare_port(DatagramSocket& socket);
-  bool tries_ports() const { return tries_ports_; }
-  // The peer has answered at this port, as in DatagramSocket::arrived_at.
-  void keep_port(uint16_t port);
+  // Sends from this spare port of the socket.
+  void use_port(uint16_t port) { route_.source = route_.source.with_port(port); }
+  // 0 unless it sends from one.
+  uint16_t spare_port() const { return route_.source.port(); }
 
   // Of an ordinary packet.
   size_t packet_bytes_max(TimeNs now) const {
@@ -69,7 +67,6 @@ class Path {
   Route route_;
   bool routed_;
   bool neighbour_ = false;
-  bool tries_ports_ = false;
   WindowMeter sent_;
   WindowMeter received_;
 };

@@ -2,7 +2,8 @@
 //
 // Long round trips can mean a longer path, or a queue that the connection itself keeps full. Only a new start
 // of congestion control tells them apart, because it lets that queue drain. So the value expires when all
-// samples of half a second are over three times as long, and at most once in ten seconds.
+// samples of half a second and six round trips are over twice as long: BBR's window then no longer fills the
+// path. For ten seconds, samples like the one that ended it do not count again.
 //
 // Thread safety: none.
 #pragma once
@@ -21,31 +22,33 @@ class ShortestRoundTrip {
 
   // True if the value has expired. It then begins again with this sample.
   bool add(DurationNs sample, TimeNs now) {
-    if (value_ == 0 || sample <= (kFactor * value_) + kMargin) {
-      value_ = value_ == 0 ? sample : std::min(value_, sample);
+    value_ = value_ == 0 ? sample : std::min(value_, sample);
+    const DurationNs usual = now < excused_until_ ? excused_ : value_;
+    if (sample <= (2 * usual) + kMargin || ASPEN_MUTANT("net-round-trip-never-ages")) {
       long_samples_ = 0;
       return false;
     }
-    if (long_samples_++ == 0) expires_at_ = std::max(now + kPatience, kept_until_);
-    if (long_samples_ < kSamplesMin || now < expires_at_ || ASPEN_MUTANT("net-round-trip-never-ages"))
+    if (long_samples_++ == 0) long_since_ = now;
+    if (long_samples_ < kSamplesMin || now - long_since_ < std::max(kPatience, kRoundTrips * sample))
       return false;
-    value_ = sample;
+    value_ = excused_ = sample;
+    excused_until_ = now + kExcuseTime;
     long_samples_ = 0;
-    kept_until_ = now + kLifeMin;
     return true;
   }
 
  private:
-  static constexpr DurationNs kFactor = 3;  // BBR's own queue adds up to one and a half round trips
   static constexpr DurationNs kMargin = 5 * kMillisecond;
   static constexpr DurationNs kPatience = 500 * kMillisecond;
-  static constexpr DurationNs kLifeMin = 10 * kSecond;
+  static constexpr DurationNs kRoundTrips = 6;  // longer than BBR's probes for bandwidth
+  static constexpr DurationNs kExcuseTime = 10 * kSecond;
   static constexpr size_t kSamplesMin = 4;
 
   DurationNs value_ = 0;
   size_t long_samples_ = 0;  // in a row
-  TimeNs expires_at_ = 0;
-  TimeNs kept_until_ = 0;
+  TimeNs long_since_ = 0;
+  DurationNs excused_ = 0;
+  TimeNs excused_until_ = 0;
 };
 
 }  // namespace aspen::net

@@ -1,4 +1,4 @@
-// A NAT that sends everything from one source port to nowhere, on virtual time.
+// A NAT that loses what one source port sends, or the answers to it, on virtual time.
 #include <gtest/gtest.h>
 
 #include <cstring>
@@ -48,15 +48,15 @@ class TwoPorts final : public DatagramSocket {
   DatagramSocket* reading_ = nullptr;
 };
 
-class SparePortTest : public testing::Test {
+class SparePortTest : public testing::TestWithParam<bool> {
  protected:
   SparePortTest() {
     client_.options.unreachable_after = 2 * kSecond;
     client_.options.keep_alive = 500 * kMillisecond;
     client_.open(executor_, std::make_unique<TwoPorts>(network_));
     server_.open(executor_, network_.open("10.0.0.2:7"));
-    network_.connected = [this](const Address& from, const Address& /*to*/) {
-      return !lost_.contains(from.port());
+    network_.connected = [this](const Address& from, const Address& to) {
+      return !lost_.contains((GetParam() ? from : to).port());
     };
   }
   bool until(const std::function<bool()>& done, DurationNs limit = 5 * kSecond) {
@@ -80,7 +80,7 @@ class SparePortTest : public testing::Test {
   std::set<uint16_t> lost_;
 };
 
-TEST_F(SparePortTest, ADialTakesAnotherPort) {
+TEST_P(SparePortTest, ADialTakesAnotherPort) {
   lost_ = {kOwnPort};
   Connection* connection = client_.connect(server_);
   ASSERT_TRUE(connected());
@@ -90,34 +90,39 @@ TEST_F(SparePortTest, ADialTakesAnotherPort) {
   echo.stream->on_close({});
 }
 
-TEST_F(SparePortTest, AConnectionGoesOnFromAnotherPort) {
+TEST_P(SparePortTest, AConnectionGoesOnFromAnotherPort) {
   Connection* connection = client_.connect(server_);
   ASSERT_TRUE(connected());
   EchoClient echo(*connection);
   echo.stream->make_patient([] { return true; });
   ASSERT_TRUE(echoes(echo));
   lost_ = {kOwnPort};
+  connection->probe();
+  ASSERT_TRUE(until([this] { return !client_.sees(server_); }));
+  client_.connect(server_);
   EXPECT_TRUE(echoes(echo));
   EXPECT_TRUE(echoes(echo));
   EXPECT_EQ(port_seen(), kSparePort);
   echo.stream->on_close({});
 }
 
-TEST_F(SparePortTest, AnOutageDoesNotChangeThePort) {
+TEST_P(SparePortTest, AnOutageDoesNotChangeThePort) {
   for (DurationNs outage = 100 * kMillisecond; outage < 6 * kSecond; outage += 130 * kMillisecond) {
-    lost_ = {kOwnPort, kSparePort};
-    const bool dials = outage < kSecond;
+    const bool dials = outage < 1600 * kMillisecond;
     if (Connection* connection = client_.endpoint->find(server_.id())) {
       dials ? connection->close(Code::CANCELLED, "") : connection->probe();
     }
     if (dials) client_.connect(server_);
-    until([] { return false; }, outage);
-    lost_.clear();
+    network_.faults.loss = 1;
+    until([&] { return !dials && client_.connect(server_) == nullptr; }, outage);
+    network_.faults.loss = 0;
     until([] { return false; }, 2 * kSecond);
     ASSERT_TRUE(connected());
     ASSERT_EQ(port_seen(), kOwnPort) << outage;
   }
 }
+
+INSTANTIATE_TEST_SUITE_P(Outgoing, SparePortTest, testing::Bool());
 
 }  // namespace
 }  // namespace aspen::net

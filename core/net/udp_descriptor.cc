@@ -21,6 +21,7 @@ namespace {
 
 constexpr size_t kRunsPerCall = 64;
 constexpr size_t kErrorsPerTurn = 256;
+constexpr size_t kMtuMin = MtuGuard::kSafeBytes + 28;  // with the headers of IPv4 and UDP
 constexpr size_t kReceiveSlots = 16;
 constexpr size_t kReceiveSlotBytes = 65'536;
 // A connection stops when its descriptor is blocked, so only the rest of one batch has to wait.
@@ -215,12 +216,16 @@ uint64_t UdpDescriptor::receive_drops() const {
   return figures[SK_MEMINFO_DROPS];
 }
 
+bool UdpDescriptor::has_input() const {
+  int bytes = 0;
+  ioctl(fd_, SIOCINQ, &bytes);
+  return bytes > 0;
+}
+
 bool UdpDescriptor::is_empty() const {
-  int outgoing = 0;
-  int incoming = 0;
-  ioctl(fd_, SIOCOUTQ, &outgoing);
-  ioctl(fd_, SIOCINQ, &incoming);
-  return waiting_.empty() && outgoing == 0 && incoming == 0;
+  int bytes = 0;
+  ioctl(fd_, SIOCOUTQ, &bytes);
+  return waiting_.empty() && bytes == 0 && !has_input();
 }
 
 int UdpDescriptor::send_batch(std::span<const PacketRun> runs) const {
@@ -318,7 +323,8 @@ void UdpDescriptor::read_errors() {
     if (size < 0) return;
     auto error = find_control<sock_extended_err>(header, IPPROTO_IP, IP_RECVERR);
     if (!error) error = find_control<sock_extended_err>(header, IPPROTO_IPV6, IPV6_RECVERR);
-    if (!error || to.sin6_family == AF_UNSPEC || error->ee_errno == EMSGSIZE) continue;
+    if (!error || to.sin6_family == AF_UNSPEC) continue;
+    if (error->ee_errno == EMSGSIZE && error->ee_info >= kMtuMin) continue;  // smaller packets pass
     const Address peer(reinterpret_cast<const sockaddr*>(&to));
     if (error->ee_errno != ECONNREFUSED) {
       shared_.failed(peer, static_cast<int>(error->ee_errno));

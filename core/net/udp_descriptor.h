@@ -71,6 +71,7 @@ class UdpDescriptor {
   // What finds no space waits here, and `writable` follows when it has left.
   void send_or_keep(const PacketRun& run);
   bool blocked() const { return !waiting_.empty(); }
+  bool has_input() const;
   // No packet waits here or in the kernel, in either direction.
   bool is_empty() const;
 

@@ -24,6 +24,7 @@ constexpr DurationNs kSweepPeriod = kSecond;
 constexpr size_t kFreshPortSweeps = 2;
 constexpr size_t kIdlePortSweeps = 30;  // three times the pause between an idle connection's pings
 constexpr size_t kSendErrorsMax = 64;
+constexpr DurationNs kSendErrorTime = 5 * kSecond;  // routers limit the rate of their messages
 
 size_t peer_queues_max() {
   rlimit descriptors{};
@@ -159,12 +160,13 @@ UdpDescriptor* UdpSocket::find_queue(const PacketRun& run) {
 UdpDescriptor* UdpSocket::open_queue(const PacketRun& run) {
   if (ASPEN_MUTANT("net-peers-share-one-queue")) return nullptr;
   if (queues_.size() >= peer_queues_max()) {
-    const auto cost = [this](const PeerQueue& one) {
-      return std::pair(one.descriptor.get() == reading_, one.descriptor->blocked());
+    const auto loses_nothing = [this](const PeerQueue& one) {
+      return one.descriptor.get() != reading_ && !one.descriptor->blocked() && !one.descriptor->has_input();
     };
-    const auto cheapest = std::ranges::min_element(queues_.rbegin(), queues_.rend(), {}, cost);
-    if (cheapest->descriptor.get() == reading_) return nullptr;
-    queues_.erase(std::prev(cheapest.base()));
+    const auto found = std::ranges::find_if(queues_.rbegin(), queues_.rend(), loses_nothing);
+    const auto replaced = std::prev(found != queues_.rend() ? found.base() : queues_.end());
+    if (replaced->descriptor.get() == reading_) return nullptr;
+    queues_.erase(replaced);
   }
   std::unique_ptr<UdpDescriptor> opened = descriptor_at(run.source.port()).open_towards(run.to);
   if (!opened) return nullptr;
@@ -222,9 +224,9 @@ void UdpSocket::note_error(const Address& to, int error) {
   errors_.push_back({to, error, now()});
 }
 
-int UdpSocket::send_error(const Address& to, TimeNs since) const {
+int UdpSocket::send_error(const Address& to) const {
   const auto found = std::ranges::find(errors_, to, &SendError::to);
-  return found != errors_.end() && found->at >= since ? found->error : 0;
+  return found != errors_.end() && now() - found->at < kSendErrorTime ? found->error : 0;
 }
 
 SocketStatus UdpSocket::status() const {

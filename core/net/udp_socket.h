@@ -39,7 +39,7 @@ class UdpSocket final : public DatagramSocket {
   void receive(const Receive& packet) override;
   Address arrived_at() const override;
   uint16_t spare_port() override;
-  int send_error(const Address& to, TimeNs since) const override;
+  int send_error(const Address& to) const override;
   SocketStatus status() const override;
 
   // For tests: as on a kernel without segmentation.

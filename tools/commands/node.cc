@@ -378,7 +378,7 @@ void add_network_options(CLI::App* command, NodeOptions& options) {
       ->transform(Program::byte_size());
   command
       ->add_option("--listen-tcp", options.listen_tcp,
-                   "accept nodes whose UDP is blocked, over WebSocket; implies --relay")
+                   "accept nodes whose UDP is blocked, over WebSocket, and forward for them")
       ->option_text("ADDRESS");
   command
       ->add_option("--advertise-tcp", options.advertise_tcp,

@@ -8,7 +8,8 @@
 namespace aspen::monitor {
 namespace {
 
-constexpr size_t kNamedMax = 10;  // nodes, or pairs
+constexpr size_t kNamedMax = 10;     // nodes, or pairs
+constexpr uint64_t kDropsMin = 100;  // for a warning
 
 struct Socket {
   uint64_t receive_bytes = 0;
@@ -42,7 +43,8 @@ module::Diagnosis diagnose_sockets(const std::vector<Sample>& samples) {
     least = std::min(least, bytes);
     drops += socket.drops;
     small += bytes < kWantedBytes ? 1 : 0;
-    if (socket.drops == 0 || socket.receive_bytes >= kWantedBytes || found.problems.size() == kNamedMax)
+    if (socket.drops < kDropsMin || socket.receive_bytes >= kWantedBytes ||
+        found.problems.size() == kNamedMax)
       continue;
     found.problems.push_back(
         {false,
@@ -58,11 +60,21 @@ module::Diagnosis diagnose_sockets(const std::vector<Sample>& samples) {
 }
 
 module::Diagnosis diagnose_forwarding(const std::vector<Sample>& samples) {
-  std::vector<std::string> pairs;
+  std::vector<std::string> members;
+  std::vector<Sample> listed;
   for (const Sample& one : samples) {
-    if (one.name != "relay_pair_bytes") continue;
-    pairs.push_back(fmt::format("{} forwards between {}", one.node.short_string(),
-                                one.label_value == module::kOtherSeries ? "other nodes" : one.label_value));
+    if (one.name == "up" && one.label_value == "member") members.push_back(one.node.short_string());
+    if (one.name == "relay_pair_bytes") listed.push_back(one);
+  }
+  // Pairs of clients first.
+  std::ranges::partition(listed, [&](const Sample& one) {
+    return std::ranges::none_of(members, [&](const std::string& id) { return one.label_value.contains(id); });
+  });
+  std::vector<std::string> pairs;
+  for (const Sample& one : listed) {
+    pairs.push_back(fmt::format(
+        "{} forwards between {}", one.node.short_string(),
+        one.label_value == module::kOtherSeries ? "nodes that it does not name" : one.label_value));
   }
   if (const size_t count = pairs.size(); count > kNamedMax) {
     pairs.resize(kNamedMax);

@@ -19,9 +19,9 @@ TEST(NetworkChecks, SmallBuffersAreNamedAndWarnOnceTheyDrop) {
   EXPECT_TRUE(diagnose_network({}).empty());
   EXPECT_THAT(of_socket(kStock, 0).summary, HasSubstr("raise net.core.rmem_max and net.core.wmem_max"));
   EXPECT_TRUE(of_socket(kStock, 0).problems.empty());
-  EXPECT_THAT(of_socket(kStock, 7).problems.at(0).detail, HasSubstr("dropped 7 packets"));
-  EXPECT_EQ(of_socket(8U << 20U, 7).summary, "the smallest has 8192 KiB; 7 packets were dropped");
-  EXPECT_TRUE(of_socket(8U << 20U, 7).problems.empty());
+  EXPECT_THAT(of_socket(kStock, 700).problems.at(0).detail, HasSubstr("dropped 700 packets"));
+  EXPECT_EQ(of_socket(8U << 20U, 700).summary, "the smallest has 8192 KiB; 700 packets were dropped");
+  EXPECT_TRUE(of_socket(8U << 20U, 700).problems.empty());
 }
 
 }  // namespace

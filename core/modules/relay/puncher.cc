@@ -67,6 +67,7 @@ void Puncher::relayed(const NodeId& peer) {
   // A path that carries knocks but soon fails is tried ever more rarely.
   if (host_.executor.now() - std::exchange(target.direct_since, kNever) >= kStablePathTime) {
     target.pause.reset();
+    if (host_.executor.now() >= target.ends_at) target.attempts = 0;
     target.next_at = 0;
   }
   target.timer.arm(host_.executor.now());
@@ -74,6 +75,7 @@ void Puncher::relayed(const NodeId& peer) {
 
 void Puncher::begin(Target& target) {
   ++host_.statistics.punch_attempts;
+  ++target.attempts;
   target.ends_at = host_.executor.now() + kPunchTime;
   target.next_at = target.ends_at + target.pause.next();
   target.nonce = host_.executor.env().random_u64();
@@ -107,9 +109,12 @@ void Puncher::offer(const Target& target, bool answer) {
   if (neighbours_.nat() != mesh::NatClass::symmetric)
     std::ranges::for_each(neighbours_.observed_addresses(), add);
   std::ranges::for_each(host_.directory.addresses(host_.self), add);
-  for (const net::Address& address : host_.paths.local_addresses()) {
-    if (is_external(address)) add(address.to_string());
-  }
+  // The best come first. If they are too many, each further attempt offers the next ones.
+  std::vector<net::Address> local = host_.paths.local_addresses();
+  std::erase_if(local, std::not_fn(is_external));
+  const size_t places = kCandidatesMax - message.addresses.size();
+  const size_t first = local.size() > places ? (target.attempts - 1) * places : 0;
+  for (size_t i = 0; i < local.size(); ++i) add(local[(first + i) % local.size()].to_string());
   (void)host_.endpoint.find_open(target.peer)->send_datagram(module::kNat, codec::encode(message));
 }
 

@@ -34,6 +34,7 @@ class Puncher {
     const NodeId peer;
     const Hash secret;
     const Bytes token;
+    size_t attempts = 0;
     // The current attempt, or the last one.
     TimeNs ends_at = 0;
     uint64_t nonce = 0;

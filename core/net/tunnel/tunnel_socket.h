@@ -33,7 +33,7 @@ class TunnelSocket final : public DatagramSocket, public Tunnels {
   void commit_from(size_t size, const Address& to, const Address& source) override;
   void flush() override;
   bool blocked(const Address& to) const override { return inner_->blocked(to); }
-  int send_error(const Address& to, TimeNs since) const override { return inner_->send_error(to, since); }
+  int send_error(const Address& to) const override { return inner_->send_error(to); }
   uint16_t spare_port() override { return inner_->spare_port(); }
   SocketStatus status() const override { return inner_->status(); }
   void receive(const Receive& packet) override;
