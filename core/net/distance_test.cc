@@ -96,7 +96,7 @@ TEST_F(DistanceTest, FillsAPathThatHasGrownLonger) {
   start_bulk(1, 16u << 20);
   run(100 * kMillisecond, [] { return false; });
   lengthen(80 * kMillisecond);
-  run(600 * kMillisecond, [] { return false; });
+  run(kSecond, [] { return false; });
   EXPECT_GT(utilization(10), 0.8);  // which needs a window of over 1 MiB
 }
 
@@ -145,7 +145,7 @@ TEST(ShortestRoundTripTest, ExpiresOnlyIfItStaysOutOfReachAndThenRarely) {
   EXPECT_EQ(shortest.value(), 80 * kMillisecond);
   EXPECT_EQ(expiries(kMillisecond, kSecond) + expiries(80 * kMillisecond, 8 * kSecond), 0);
   EXPECT_EQ(expiries(80 * kMillisecond, 2 * kSecond), 1);
-  EXPECT_EQ(expiries(200 * kMillisecond, 2 * kSecond), 1);
+  EXPECT_EQ(expiries(200 * kMillisecond, 3 * kSecond), 1);
 }
 
 TEST(WindowGrowthTest, StaysWithinTheBudgetAndShrinksWithTheRate) {

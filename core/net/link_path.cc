@@ -1,6 +1,7 @@
 // The part of Link that keeps its Path and the QUIC library's view of it in step.
 #include <cstring>
 
+#include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/net/link.h"
 #include "core/net/quic.h"
@@ -32,7 +33,11 @@ void Link::follow_peer() {
 }
 
 void Link::note_round_trip(DurationNs sample, TimeNs now) {
-  if (sample > 0 && path_.shortest.add(sample, now)) restart_congestion_control(sample);
+  const DurationNs shortest = path_.shortest.value();
+  if (sample == 0 || !path_.shortest.add(sample, now)) return;
+  log(LogLevel::debug, "net: the round trip to {} has grown from {} to {} ms", where(),
+      shortest / kMillisecond, sample / kMillisecond);
+  restart_congestion_control(sample);
 }
 
 void Link::use_port(uint16_t port) {

@@ -2,7 +2,7 @@
 //
 // Long round trips can mean a longer path, or a queue that the connection itself keeps full. Only a new start
 // of congestion control tells them apart, because it lets that queue drain. So the value expires when all
-// samples of half a second and six round trips are over twice as long: BBR's window then no longer fills the
+// samples of half a second and ten round trips are over twice as long: BBR's window then no longer fills the
 // path. For ten seconds, samples like the one that ended it do not count again.
 //
 // Thread safety: none.
@@ -40,7 +40,7 @@ class ShortestRoundTrip {
  private:
   static constexpr DurationNs kMargin = 5 * kMillisecond;
   static constexpr DurationNs kPatience = 500 * kMillisecond;
-  static constexpr DurationNs kRoundTrips = 6;  // longer than BBR's probes for bandwidth
+  static constexpr DurationNs kRoundTrips = 10;  // longer than BBR's probes for bandwidth
   static constexpr DurationNs kExcuseTime = 10 * kSecond;
   static constexpr size_t kSamplesMin = 4;
 
