@@ -75,8 +75,8 @@ func (b *Batch) Swap(key, value []byte, options ...PutOption) *Batch {
 func (b *Batch) put(key, value []byte, put putOptions, previous bool) *Batch {
 	key, value = clone(key), clone(value)
 	return b.add(func(batch *C.aspen_batch_t) C.int32_t {
-		return C.aspen_batch_put_with(batch, unsafe.Pointer(first(key)), C.size_t(len(key)),
-			unsafe.Pointer(first(value)), C.size_t(len(value)), C.uint64_t(put.lease), flag(previous))
+		return C.aspen_batch_put_with(batch, unsafe.Pointer(&lend(key)[0]), C.size_t(len(key)),
+			unsafe.Pointer(&lend(value)[0]), C.size_t(len(value)), C.uint64_t(put.lease), flag(previous))
 	})
 }
 
@@ -84,7 +84,7 @@ func (b *Batch) put(key, value []byte, put putOptions, previous bool) *Batch {
 func (b *Batch) Attach(key []byte, lease uint64) *Batch {
 	key = clone(key)
 	return b.add(func(batch *C.aspen_batch_t) C.int32_t {
-		return C.aspen_batch_attach(batch, unsafe.Pointer(first(key)), C.size_t(len(key)), C.uint64_t(lease))
+		return C.aspen_batch_attach(batch, unsafe.Pointer(&lend(key)[0]), C.size_t(len(key)), C.uint64_t(lease))
 	})
 }
 
@@ -92,7 +92,7 @@ func (b *Batch) Attach(key []byte, lease uint64) *Batch {
 func (b *Batch) Delete(key []byte, options ...DeleteOption) *Batch {
 	key, deletes := clone(key), deleteOptionsOf(options)
 	return b.add(func(batch *C.aspen_batch_t) C.int32_t {
-		return C.aspen_batch_delete_with(batch, unsafe.Pointer(first(key)), C.size_t(len(key)),
+		return C.aspen_batch_delete_with(batch, unsafe.Pointer(&lend(key)[0]), C.size_t(len(key)),
 			flag(deletes.previous))
 	})
 }
@@ -104,8 +104,8 @@ func (b *Batch) DeleteRange(keys KeyRange, options ...DeleteOption) *Batch {
 	}
 	start, end, deletes := clone(keys.Start), clone(keys.End), deleteOptionsOf(options)
 	return b.add(func(batch *C.aspen_batch_t) C.int32_t {
-		return C.aspen_batch_delete_range(batch, unsafe.Pointer(first(start)), C.size_t(len(start)),
-			unsafe.Pointer(first(end)), C.size_t(len(end)), flag(deletes.previous))
+		return C.aspen_batch_delete_range(batch, unsafe.Pointer(&lend(start)[0]), C.size_t(len(start)),
+			unsafe.Pointer(&lend(end)[0]), C.size_t(len(end)), flag(deletes.previous))
 	})
 }
 
@@ -113,7 +113,7 @@ func (b *Batch) DeleteRange(keys KeyRange, options ...DeleteOption) *Batch {
 func (b *Batch) Get(key []byte) *Batch {
 	key = clone(key)
 	return b.add(func(batch *C.aspen_batch_t) C.int32_t {
-		return C.aspen_batch_get(batch, unsafe.Pointer(first(key)), C.size_t(len(key)))
+		return C.aspen_batch_get(batch, unsafe.Pointer(&lend(key)[0]), C.size_t(len(key)))
 	})
 }
 

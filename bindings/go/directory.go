@@ -55,7 +55,7 @@ func (kv *KV) Directory(ctx context.Context, path []string, options ...Directory
 	}
 	layer := lend(given.layer)
 	op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
-		return C.aspen_directory_open(kv.node.pointer, unsafe.Pointer(first(packed)), C.size_t(len(packed)), given.how,
+		return C.aspen_directory_open(kv.node.pointer, unsafe.Pointer(&lend(packed)[0]), C.size_t(len(packed)), given.how,
 			unsafe.Pointer(&layer[0]), C.size_t(len(given.layer)), c.options(ctx), c.queue, c.tag, &c.op)
 	}))
 	if err != nil {
@@ -83,7 +83,7 @@ func (kv *KV) Directories(ctx context.Context, path []string) ([]*Directory, err
 			after = texts[0]
 		}
 		op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
-			return C.aspen_directory_list(kv.node.pointer, unsafe.Pointer(first(packed)), C.size_t(len(packed)), after, 0,
+			return C.aspen_directory_list(kv.node.pointer, unsafe.Pointer(&lend(packed)[0]), C.size_t(len(packed)), after, 0,
 				c.options(ctx), c.queue, c.tag, &c.op)
 		}))
 		if err != nil {
@@ -113,8 +113,8 @@ func (kv *KV) MoveDirectory(ctx context.Context, from, to []string) (*Directory,
 		return nil, err
 	}
 	op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
-		return C.aspen_directory_move(kv.node.pointer, unsafe.Pointer(first(source)), C.size_t(len(source)),
-			unsafe.Pointer(first(target)), C.size_t(len(target)), c.options(ctx), c.queue, c.tag, &c.op)
+		return C.aspen_directory_move(kv.node.pointer, unsafe.Pointer(&lend(source)[0]), C.size_t(len(source)),
+			unsafe.Pointer(&lend(target)[0]), C.size_t(len(target)), c.options(ctx), c.queue, c.tag, &c.op)
 	}))
 	if err != nil {
 		return nil, err
@@ -133,7 +133,7 @@ func (kv *KV) RemoveDirectory(ctx context.Context, path []string) (bool, error) 
 		return false, err
 	}
 	op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
-		return C.aspen_directory_remove(kv.node.pointer, unsafe.Pointer(first(packed)), C.size_t(len(packed)), c.options(ctx),
+		return C.aspen_directory_remove(kv.node.pointer, unsafe.Pointer(&lend(packed)[0]), C.size_t(len(packed)), c.options(ctx),
 			c.queue, c.tag, &c.op)
 	}))
 	if err != nil {

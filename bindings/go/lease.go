@@ -125,7 +125,7 @@ func (l *Lease) Keys(ctx context.Context) ([][]byte, error) {
 	var keys [][]byte
 	for continuation := []byte(nil); ; {
 		op, err := l.kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
-			return C.aspen_lease_info(l.kv.node.pointer, C.uint64_t(l.id), unsafe.Pointer(first(continuation)),
+			return C.aspen_lease_info(l.kv.node.pointer, C.uint64_t(l.id), unsafe.Pointer(&lend(continuation)[0]),
 				C.size_t(len(continuation)), c.options(ctx), c.queue, c.tag, &c.op)
 		}))
 		if err != nil {

@@ -29,7 +29,7 @@ func (b *Batch) Enqueue(queue string, data []byte, options ...ItemOption) *Batch
 	}
 	data = clone(data)
 	return b.add(func(batch *C.aspen_batch_t) C.int32_t {
-		return C.aspen_batch_enqueue(batch, s.queue, unsafe.Pointer(first(data)), C.size_t(len(data)), s.delay, s.key, s.dedupID)
+		return C.aspen_batch_enqueue(batch, s.queue, unsafe.Pointer(&lend(data)[0]), C.size_t(len(data)), s.delay, s.key, s.dedupID)
 	})
 }
 

@@ -88,7 +88,7 @@ func (s *Store) Name() string { return s.node.storeName }
 
 // PartitionOf tells which of count partitions has the key, from 0. It is the same in every language.
 func PartitionOf(key []byte, count uint32) uint32 {
-	return uint32(C.aspen_partition_of(unsafe.Pointer(first(key)), C.size_t(len(key)), C.uint32_t(count)))
+	return uint32(C.aspen_partition_of(unsafe.Pointer(&lend(key)[0]), C.size_t(len(key)), C.uint32_t(count)))
 }
 
 func (n *Node) in(store *storeHandle) *Node {

@@ -15,6 +15,7 @@ type Stream[T any] struct {
 	fetch   func(context.Context) ([]T, error) // an empty batch is the end
 	release func()
 	isCall  bool
+	finite  bool       // as for a call, the node's close must not look like its end
 	cutFor  *nodeState // its release decides what a Close before the end means; nil if that cuts nothing short
 
 	reading chan struct{} // guards unread; a channel, so that waiting for it honours the context
@@ -48,7 +49,7 @@ func (s *Stream[T]) Next(ctx context.Context) (T, error) {
 	var err error
 	if len(s.unread) == 0 && !s.isClosed() {
 		s.unread, err = s.fetch(ctx)
-		if err == nil && len(s.unread) == 0 || !s.isCall && errors.Is(err, ErrShutdown) {
+		if err == nil && len(s.unread) == 0 || !s.isCall && !s.finite && errors.Is(err, ErrShutdown) {
 			s.closeWith(io.EOF, 0)
 		}
 	}

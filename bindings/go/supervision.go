@@ -237,8 +237,10 @@ func (h *DaemonHandle) Exits(ctx context.Context) (*Stream[DaemonExitInfo], erro
 	if err != nil {
 		return nil, err
 	}
-	return newStream(func(ctx context.Context) ([]DaemonExitInfo, error) {
+	stream := newStream(func(ctx context.Context) ([]DaemonExitInfo, error) {
 		exits, err := apiDaemonExitsNext(ctx, handle)
 		return convertAll(exits, toDaemonExitInfo), err
-	}, handle.close), nil
+	}, handle.close)
+	stream.finite = defaultsOf(h.node.defaults).uniformEndings
+	return stream, nil
 }

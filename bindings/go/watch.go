@@ -147,13 +147,14 @@ func (w *Watch) Revision() uint64 {
 //
 //	for event, err := range watch.All(ctx) {
 //
-// It ends when the watch is closed; another error comes last, with an empty event.
+// It ends when the watch is closed, or with the defaults of 0.5 its node; another error comes last, with an empty event.
 func (w *Watch) All(ctx context.Context) func(yield func(Event, error) bool) {
 	return func(yield func(Event, error) bool) {
 		for {
 			batch, err := w.Next(ctx)
 			if err != nil {
-				if ctx.Err() != nil || !errors.Is(err, ErrCancelled) {
+				ended := errors.Is(err, ErrShutdown) && defaultsOf(w.node.defaults).uniformEndings
+				if !ended && (ctx.Err() != nil || !errors.Is(err, ErrCancelled)) {
 					yield(Event{}, err)
 				}
 				return
