@@ -90,6 +90,8 @@ if(ASPEN_TESTS)
   target_link_libraries(aspen_with_mutants PRIVATE aspen_mutant_switch)
   set_target_properties(aspen_with_mutants PROPERTIES
     EXCLUDE_FROM_ALL ON OUTPUT_NAME aspen SOVERSION 0 LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/mutants)
+  add_executable(capi_reads_test EXCLUDE_FROM_ALL tests/reads_test.cc)  # for scripts/mutants
+  target_link_libraries(capi_reads_test PRIVATE aspen_with_mutants aspen_options GTest::gtest_main Threads::Threads)
 
   # With symbols, for bench/profile.
   aspen_shared(aspen_unstripped)

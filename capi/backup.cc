@@ -62,9 +62,6 @@ Result<> check(const aspen_backup_options_t& options, const char* dir) {
   if (options.consistency != ASPEN_READ_LINEARIZABLE && options.consistency != ASPEN_READ_STALE) {
     return aspen::fail(Code::INVALID_ARGUMENT, "consistency {} is unknown; 0 or 1", options.consistency);
   }
-  if (options.timeout_ns < 0) {
-    return aspen::fail(Code::INVALID_ARGUMENT, "timeout_ns must not be negative");
-  }
   return {};
 }
 
@@ -83,7 +80,9 @@ int32_t aspen_backup(aspen_node_t* node, const char* dir, const aspen_backup_opt
   if (!aspen::capi::read_options(options, &copy, offsetof(aspen_backup_options_t, code)))
     return ASPEN_INVALID_ARGUMENT;
   auto state = aspen::capi::make_op(queue, tag, op);
-  if (auto checked = check(copy, dir); !checked) return aspen::capi::refuse(*state, checked.error());
+  Result<> checked = check(copy, dir);
+  if (checked) checked = aspen::capi::check_timeout(*node->handle, copy.timeout_ns);
+  if (!checked) return aspen::capi::refuse(*state, checked.error());
   aspen::capi::Arguments arguments;
   std::vector<std::string> omitted =
       arguments.text_list("omit_stores", copy.omit_stores, copy.omit_stores_count);

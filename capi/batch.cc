@@ -25,6 +25,7 @@ struct aspen_batch {
   std::vector<Open> open{1};  // each within the one before it
   size_t items = 0;           // comparisons and operations
   size_t bytes = 0;
+  bool deletes_all = false;
   std::optional<Error> refused;  // what was too much to be copied; applying the batch says so
 };
 
@@ -146,6 +147,7 @@ int32_t aspen_batch_delete_range(aspen_batch_t* batch, const void* start, size_t
   if (batch == nullptr || !readable(start, start_size) || !readable(end, end_size))
     return ASPEN_INVALID_ARGUMENT;
   if (!admit(*batch, check_bounds(start_size, end_size), start_size + end_size)) return ASPEN_OK;
+  batch->deletes_all |= start_size + end_size == 0;
   kv::Op op{.kind = kv::Op::Kind::erase_range, .previous = previous != 0};
   op.range.start = copy(start, start_size);
   op.range.end = copy(end, end_size);
@@ -250,6 +252,10 @@ int32_t aspen_kv_apply(aspen_node_t* node, const aspen_batch_t* batch, const asp
   auto state = aspen::capi::begin(node, options, &call, queue, tag, op);
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
   if (batch->refused) return aspen::capi::refuse(*state, *batch->refused);
+  if (batch->deletes_all) {
+    const Result<> allowed = aspen::capi::check_unbounded_delete(*node->handle);
+    if (!allowed) return aspen::capi::refuse(*state, allowed.error());
+  }
   if (batch->open.size() > 1) {
     return aspen::capi::refuse(*state,
                                Error(Code::INVALID_ARGUMENT,

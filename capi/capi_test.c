@@ -211,7 +211,7 @@ static void null_is_safe(void) {
   CHECK(op == NULL);
   CHECK(aspen_node_open(NULL, NULL, 0, &op) == ASPEN_INVALID_ARGUMENT);
   CHECK(aspen_op_status(NULL) == ASPEN_INTERNAL);
-  CHECK(aspen_op_message(NULL)[0] == '\0');
+  CHECK(strstr(aspen_op_message(NULL), "_init") != NULL);
 }
 
 int main(int argc, char** argv) {

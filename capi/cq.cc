@@ -5,8 +5,10 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <span>
 #include <utility>
 
+#include "capi/op.h"
 #include "capi/process/simulated.h"
 #include "core/base/fork.h"
 #include "core/rt/spinner.h"
@@ -63,6 +65,10 @@ size_t CompletionQueue::poll(aspen_event_t* events, size_t max) {
   const auto lock = lock_eagerly(mutex_);
   size_t taken = std::min(max, events_.size());
   std::copy_n(events_.begin(), taken, events);
+  for (aspen_event_t& event : std::span(events, taken)) {
+    const bool unseen = std::exchange(event.reserved, 0) == kUnseen && event.op != nullptr;
+    if (unseen && !event.op->state->see()) event.status = ASPEN_CANCELLED;
+  }
   events_.erase(events_.begin(), events_.begin() + static_cast<ptrdiff_t>(taken));
   taken_ += taken;
   has_events_.store(!events_.empty(), std::memory_order_release);
@@ -70,6 +76,8 @@ size_t CompletionQueue::poll(aspen_event_t* events, size_t max) {
     uint64_t count;
     while (::read(fd_, &count, sizeof count) < 0 && errno == EINTR) {
     }
+  } else if (fd_given_ && taken > 0) {
+    make_readable();
   }
   return taken;
 }
@@ -111,6 +119,12 @@ int aspen_cq_fd(const aspen_cq_t* queue) {
 size_t aspen_cq_poll(aspen_cq_t* queue, aspen_event_t* events, size_t max) {
   if (queue == nullptr || events == nullptr || queue->queue->forked()) return 0;
   return queue->queue->poll(events, max);
+}
+
+int32_t aspen_cq_post(aspen_cq_t* queue, uint64_t tag) {
+  if (queue == nullptr || queue->queue->forked()) return ASPEN_INVALID_ARGUMENT;
+  aspen::capi::OpState(queue, tag).complete();
+  return ASPEN_OK;
 }
 
 int32_t aspen_cq_wait(aspen_cq_t* queue, int64_t timeout_ns) {

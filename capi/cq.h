@@ -2,7 +2,8 @@
 //
 // An operation on a queue adds exactly one event, so a queue holds at most as many as there are operations.
 // Once somebody has asked for it, the eventfd is readable exactly while events wait: written when the list
-// becomes non-empty, read when it is emptied, both under the lock. Who waits is woken after the lock is let
+// becomes non-empty, read when it is emptied, both under the lock. A poll that leaves events writes it again,
+// for an edge-triggered loop. Who waits is woken after the lock is let
 // go, and not when nobody waits: an engine that completes thousands of operations in a turn would else make a
 // system call for each.
 //
@@ -47,6 +48,9 @@ class CompletionQueue {
  public:
   static std::shared_ptr<CompletionQueue> create();  // null when the process is out of descriptors
   ~CompletionQueue();
+
+  // In `reserved` of a waiting event: its operation must learn when the program takes the event.
+  static constexpr uint32_t kUnseen = 1;
 
   struct Pushed {
     uint64_t number;

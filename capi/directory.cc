@@ -62,7 +62,7 @@ int32_t aspen_directory_open(aspen_node_t* node, const void* path, size_t path_s
   aspen_call_options_t call;
   auto state = begin(node, options, &call, queue, tag, op);
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
-  Result<> valid = check_call(call);
+  Result<> valid = check_call(*node, call);
   if (valid) valid = aspen::capi::check_bound(layer_size);
   Result<node::DirectoryPath> parsed = parse_path(path, path_size);
   if (!valid || !parsed) return refuse(*state, valid ? parsed.error() : valid.error());
@@ -82,7 +82,7 @@ int32_t aspen_directory_list(aspen_node_t* node, const void* path, size_t path_s
   aspen_call_options_t call;
   auto state = begin(node, options, &call, queue, tag, op);
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
-  Result<> valid = check_call(call);
+  Result<> valid = check_call(*node, call);
   Result<node::DirectoryPath> parsed = parse_path(path, path_size);
   const std::string name = after != nullptr ? after : "";
   if (valid && !name.empty()) valid = node::validate_directory_path({name});
@@ -103,7 +103,7 @@ int32_t aspen_directory_move(aspen_node_t* node, const void* from, size_t from_s
   aspen_call_options_t call;
   auto state = begin(node, options, &call, queue, tag, op);
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
-  if (Result<> valid = check_call(call); !valid) return refuse(*state, valid.error());
+  if (Result<> valid = check_call(*node, call); !valid) return refuse(*state, valid.error());
   Result<node::DirectoryPath> source = parse_path(from, from_size), target = parse_path(to, to_size);
   if (!source || !target) return refuse(*state, source ? target.error() : source.error());
   std::string name = target->empty() ? "" : target->back();
@@ -122,7 +122,7 @@ int32_t aspen_directory_remove(aspen_node_t* node, const void* path, size_t path
   aspen_call_options_t call;
   auto state = begin(node, options, &call, queue, tag, op);
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
-  Result<> valid = check_call(call);
+  Result<> valid = check_call(*node, call);
   Result<node::DirectoryPath> parsed = parse_path(path, path_size);
   if (!valid || !parsed) return refuse(*state, valid ? parsed.error() : valid.error());
   auto id = node->handle->node->remove_directory(

@@ -164,7 +164,7 @@ int32_t aspen_index_scan(aspen_node_t* node, const char* name, const aspen_index
   auto state = begin(node, nullptr, &call, queue, tag, op);
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
   call.timeout_ns = scan.timeout_ns;
-  Result<> valid = check_call(call);
+  Result<> valid = check_call(*node, call);
   if (valid) valid = kv::validate_index_name(name);
   const uint64_t previous = take_revision(scan);
   Result<kv::IndexScanRequest> request = make_scan(name, scan);
@@ -178,7 +178,7 @@ int32_t aspen_index_scan(aspen_node_t* node, const char* name, const aspen_index
 
 const uint8_t* aspen_op_index_value(const aspen_op_t* op, size_t entry, size_t* size) {
   if (size != nullptr) *size = 0;
-  const OpResult* result = op != nullptr ? static_cast<const OpState&>(*op->state).result() : nullptr;
+  const OpResult* result = aspen::capi::result_of(op);
   if (result == nullptr || entry >= result->index_values.size()) return nullptr;
   const Bytes& value = result->index_values[entry];
   if (size != nullptr) *size = value.size();

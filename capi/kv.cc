@@ -44,7 +44,7 @@ int32_t aspen_kv_get(aspen_node_t* node, const void* key, size_t key_size,
   aspen_call_options_t call;
   auto state = begin(node, options, &call, queue, tag, op);
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
-  Result<> valid = check_call(call);
+  Result<> valid = check_call(*node, call);
   if (valid) valid = check_key(key_size);
   if (!valid) {
     complete_with_error(*state, valid.error());
@@ -110,9 +110,10 @@ int32_t aspen_kv_delete_range(aspen_node_t* node, const void* start, size_t star
   aspen_call_options_t call;
   auto state = begin(node, options, &call, queue, tag, op);
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
-  Result<> valid = check_call(call);
+  Result<> valid = check_call(*node, call);
   if (valid) valid = aspen::capi::check_bound(start_size);
   if (valid) valid = aspen::capi::check_bound(end_size);
+  if (valid && start_size + end_size == 0) valid = aspen::capi::check_unbounded_delete(*node->handle);
   if (valid) valid = check_store(*node->handle, "the fence", call.fence_token);
   if (!valid) return refuse(*state, valid.error());
   auto fences = aspen::capi::fence_ops(call.fence_name, call.fence_token);
@@ -169,7 +170,7 @@ int32_t aspen_kv_range(aspen_node_t* node, const aspen_range_options_t* options,
   call.consistency = copied.consistency;
   call.timeout_ns = copied.timeout_ns;
   call.staleness_ns = copied.staleness_ns;
-  Result<> valid = check_call(call);
+  Result<> valid = check_call(*node, call);
   Result<kv::RangeRequest> range = make_range(copied);
   if (!valid || !range) {
     complete_with_error(*state, valid ? range.error() : valid.error());

@@ -91,11 +91,11 @@ bool readable(const void* data, size_t size) {
   return data != nullptr || size == 0;
 }
 
-Result<> check_call(const aspen_call_options_t& options) {
+Result<> check_call(const aspen_node& node, const aspen_call_options_t& options) {
   if (options.consistency < ASPEN_READ_LINEARIZABLE || options.consistency > ASPEN_READ_LEASE) {
     return fail(Code::INVALID_ARGUMENT, "consistency {} is unknown; 0 to 2", options.consistency);
   }
-  if (options.timeout_ns < 0) return fail(Code::INVALID_ARGUMENT, "timeout_ns must not be negative");
+  ASPEN_CHECK(check_timeout(*node.handle, options.timeout_ns));
   if (options.staleness_ns < 0) return fail(Code::INVALID_ARGUMENT, "staleness_ns must not be negative");
   if (options.staleness_ns > 0 && options.consistency != ASPEN_READ_STALE) {
     return fail(Code::INVALID_ARGUMENT, "staleness_ns is for reads of consistency STALE (1), not {}",
@@ -250,7 +250,7 @@ node::Node::Done<kv::RangeReply> complete_range(std::shared_ptr<OpState> state) 
 
 int32_t submit_command(aspen_node_t* node, kv::Command command, const aspen_call_options_t& options,
                        const std::shared_ptr<OpState>& state, FillDone fill) {
-  Result<> valid = check_call(options);
+  Result<> valid = check_call(*node, options);
   if (valid) valid = kv::validate(command);
   if (!valid) return refuse(*state, valid.error());
   auto done =
@@ -273,7 +273,7 @@ int32_t submit_write(aspen_node_t* node, kv::Command command, const aspen_call_o
     command.transaction.then.push_back(fence);
     command.transaction.otherwise.push_back(fence);
   }
-  Result<> valid = check_call(options);
+  Result<> valid = check_call(*node, options);
   if (valid) valid = kv::validate(command);
   if (valid) valid = check_store(*node->handle, "the fence", options.fence_token);
   if (valid) valid = check_store(*node->handle, command.transaction);

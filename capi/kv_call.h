@@ -14,7 +14,7 @@ bool readable(const void* data, size_t size);
 
 // Errors of these: INVALID_ARGUMENT, LIMIT_EXCEEDED, naming the thing and the limit. Sizes are checked before
 // anything is copied: one that no limit allows must not cost memory.
-Result<> check_call(const aspen_call_options_t& options);
+Result<> check_call(const aspen_node& node, const aspen_call_options_t& options);
 // Of a call that check_call has nothing against.
 node::Freshness freshness(const aspen_call_options_t& options);
 Result<> check_key(size_t size);
@@ -65,7 +65,7 @@ int32_t call(aspen_node_t* node, const aspen_call_options_t* options, aspen_cq_t
   aspen_call_options_t copied;
   auto state = begin(node, options, &copied, queue, tag, op);
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
-  if (valid) valid = check_call(copied);
+  if (valid) valid = check_call(*node, copied);
   if (!valid) return refuse(*state, valid.error());
   cancel_with(*state, node->handle, ask(*node->handle->node, timeout_or_default(copied.timeout_ns), state));
   return ASPEN_OK;

@@ -12,7 +12,7 @@ int32_t aspen_member_remove(aspen_node_t* node, const char* node_id, const aspen
   aspen_call_options_t call;
   auto state = begin(node, options, &call, queue, tag, op);
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
-  if (Result<> valid = aspen::capi::check_call(call); !valid) {
+  if (Result<> valid = aspen::capi::check_call(*node, call); !valid) {
     return aspen::capi::refuse(*state, valid.error());
   }
   Result<NodeId> member = NodeId::parse(node_id != nullptr ? node_id : "");
@@ -30,7 +30,7 @@ int32_t aspen_leader_transfer(aspen_node_t* node, const char* node_id, const asp
   aspen_call_options_t call;
   auto state = begin(node, options, &call, queue, tag, op);
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
-  if (Result<> valid = aspen::capi::check_call(call); !valid) {
+  if (Result<> valid = aspen::capi::check_call(*node, call); !valid) {
     return aspen::capi::refuse(*state, valid.error());
   }
   Result<NodeId> to = node_id != nullptr ? NodeId::parse(node_id) : NodeId();

@@ -25,6 +25,7 @@
 #include "core/base/paths.h"
 #include "core/journal/limits.h"
 #include "core/modules/fleet/fleet.h"
+#include "core/modules/rpc/rpc.h"
 #include "core/modules/stores/stores.h"
 #include "core/node/container.h"
 
@@ -260,7 +261,7 @@ const char* find_default(const Result<aspen::Defaults>& defaults, const char* op
 }
 
 Result<> check_ticket_options(const aspen_ticket_options_t& options) {
-  if (options.valid_ns < 0 || options.timeout_ns < 0) {
+  if (options.valid_ns < 0) {
     return aspen::fail(Code::INVALID_ARGUMENT, "times must not be negative");
   }
   if ((options.roles & ~aspen::crypto::kRolesAll) != 0) {
@@ -274,7 +275,9 @@ Result<> check_ticket_options(const aspen_ticket_options_t& options) {
   return {};
 }
 
-Result<aspen::crypto::AllowList> convert_allow(const aspen_ticket_options_t& options) {
+Result<aspen::crypto::AllowList> convert_allow(const NodeHandle& node,
+                                               const aspen_ticket_options_t& options) {
+  ASPEN_CHECK(aspen::capi::check_timeout(node, options.timeout_ns));
   ASPEN_CHECK(check_ticket_options(options));
   if (options.allow != nullptr && options.allow_count == 0) {
     return aspen::fail(Code::INVALID_ARGUMENT, "`allow` is empty; list at least one permission");
@@ -289,6 +292,16 @@ OpResult failed(Error error) {
   OpResult result;
   result.error = std::move(error);
   return result;
+}
+
+// Lets running calls finish, which may still use the daemons, and then moves those.
+aspen::rt::Task<Result<>> hand_over(aspen::rt::Cx& cx, aspen::module::ModuleSet& modules,
+                                    const NodeHandle& handle) {
+  auto& rpc = modules.get<aspen::rpc::Rpc>();
+  if (handle.has_served && rpc.has_callers()) ASPEN_CO_CHECK(co_await rpc.drain(cx));
+  if (!handle.hosts_daemons) co_return Result<>();
+  ASPEN_CO_CHECK(co_await modules.get<aspen::stores::Stores>().hand_over(cx));
+  co_return co_await modules.get<aspen::daemon::Fleet>().hand_over(cx);
 }
 
 // Completes an operation whose answer is text.
@@ -362,7 +375,7 @@ aspen_node_t* aspen_op_take_node(aspen_op_t* op) {
   auto node = op->state->take_node();
   if (node == nullptr) return nullptr;
   aspen::capi::flush_at_exit(node);
-  return new aspen_node{std::move(node)};
+  return new aspen_node(std::move(node));
 }
 
 int32_t aspen_node_close(aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
@@ -377,8 +390,7 @@ int32_t aspen_node_close(aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, as
   state->set_cancel([weak = std::weak_ptr(node->handle), moving] {
     if (auto handle = weak.lock(); handle != nullptr && !handle->forked()) handle->node->cancel(*moving);
   });
-  const auto leave = [state, engine, moving,
-                      &hosts_daemons = node->handle->hosts_daemons](const Result<>& stopped) {
+  const auto leave = [state, engine, moving, &handle = *node->handle](const Result<>& stopped) {
     // Daemons that have not moved restart on other hosts.
     const auto close = [state, engine, stopped](const Result<>& /*moved*/) {
       engine->close([state, stopped](Result<> closed) {
@@ -386,14 +398,11 @@ int32_t aspen_node_close(aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, as
         state->complete(closed ? OpResult{} : failed(closed.error()));
       });
     };
-    if (!hosts_daemons) return close({});
-    const auto hand_over = [](aspen::module::ModuleSet& modules) -> aspen::module::Ordered<> {
-      return [&modules](aspen::rt::Cx& cx) -> aspen::rt::Task<Result<>> {
-        ASPEN_CO_CHECK(co_await modules.get<aspen::stores::Stores>().hand_over(cx));
-        co_return co_await modules.get<aspen::daemon::Fleet>().hand_over(cx);
-      };
+    if (!handle.has_served && !handle.hosts_daemons) return close({});
+    const auto begin = [&handle](aspen::module::ModuleSet& modules) -> aspen::module::Ordered<> {
+      return [&](aspen::rt::Cx& cx) { return hand_over(cx, modules, handle); };
     };
-    *moving = engine->call<void>("hand over", 0, true, hand_over, close);
+    *moving = engine->call<void>("hand over", 0, true, begin, close);
     if (state->cancel_requested()) engine->cancel(*moving);
   };
   aspen::capi::stop_plugins(*node->handle, leave);
@@ -447,7 +456,7 @@ int32_t aspen_node_store(aspen_node_t* node, const char* name, aspen_node_t** st
       aspen::capi::enable_plugins(*found);
     }
   }
-  *store = new aspen_node{std::shared_ptr<NodeHandle>(node->handle, found), node->of_plugin};
+  *store = new aspen_node(std::shared_ptr<NodeHandle>(node->handle, found));
   return ASPEN_OK;
 }
 
@@ -483,7 +492,7 @@ int32_t aspen_ticket_new(aspen_node_t* node, const aspen_ticket_options_t* optio
     return ASPEN_INVALID_ARGUMENT;
   }
   auto state = aspen::capi::make_op(queue, tag, op);
-  auto allow = convert_allow(wanted);
+  auto allow = convert_allow(*node->handle, wanted);
   if (!allow) {
     state->complete(failed(allow.error()));
     return ASPEN_OK;
@@ -512,6 +521,11 @@ int32_t aspen_node_status(aspen_node_t* node, int64_t timeout_ns, aspen_cq_t* qu
   *op = nullptr;
   if (node == nullptr || node->handle->forked()) return ASPEN_INVALID_ARGUMENT;
   auto state = aspen::capi::make_op(queue, tag, op);
+  // Older defaults take a negative timeout for the default one.
+  if (timeout_ns < 0 && node->handle->has_uniform_endings()) {
+    state->complete(failed(aspen::capi::check_timeout(*node->handle, timeout_ns).error()));
+    return ASPEN_OK;
+  }
   auto id = node->handle->node->status(aspen::capi::timeout_or_default(timeout_ns), complete_text(state));
   aspen::capi::cancel_with(*state, node->handle, id);
   return ASPEN_OK;

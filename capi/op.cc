@@ -5,6 +5,8 @@
 #include "capi/calls/publish_buffer.h"
 #include "capi/process/plugin_library.h"
 #include "capi/process/simulated.h"
+#include "core/base/defaults_gen.h"
+#include "core/base/mutant.h"
 #include "core/base/printable.h"
 
 namespace aspen::capi {
@@ -13,6 +15,9 @@ namespace {
 const OpResult& kLeftInParent =
     *new OpResult{.error = Error(Code::INVALID_ARGUMENT, Applied::MAYBE,
                                  "this operation belongs to the process that was forked")};
+const OpResult& kPassedOn =
+    *new OpResult{.error = Error(Code::CANCELLED, Applied::NO,
+                                 "the caller cancelled the operation; the next read has its items")};
 
 }  // namespace
 
@@ -38,6 +43,10 @@ NodeHandle::~NodeHandle() {
     (void)std::make_unique<std::shared_ptr<PublishBuffer>>(publishes).release();
     return;
   }
+  wait_for_plugins();
+}
+
+void NodeHandle::wait_for_plugins() {
   const auto stopped = std::make_shared<std::promise<void>>();
   stop_plugins(*this, [stopped](const Result<>& /*logged*/) { stopped->set_value(); });
   stopped->get_future().wait();
@@ -45,6 +54,10 @@ NodeHandle::~NodeHandle() {
 
 bool NodeHandle::forked() const {
   return this_process() != process_;
+}
+
+bool NodeHandle::has_uniform_endings() const {
+  return root.defaults.is_on(defaults::kUniformEndings);
 }
 
 void WatchHandle::close() const {
@@ -80,12 +93,10 @@ void OpState::complete() {
   std::unique_lock lock(mutex_);
   done_ = true;
   cancel_ = nullptr;
-  int32_t status = result_.error ? static_cast<int32_t>(result_.error->code) : ASPEN_OK;
+  status_ = result_.error ? static_cast<int32_t>(result_.error->code) : ASPEN_OK;
   // Under the lock: a release() that comes now either finds the event in the queue or clears the handle
   // first.
-  CompletionQueue::Pushed event{};
-  if (queue_ != nullptr) event = queue_->push({tag_, handle_, status, 0, 0});
-  event_ = event.number;
+  const CompletionQueue::Pushed event = queue_ != nullptr ? announce() : CompletionQueue::Pushed{};
   const bool wake_waiting = waiting_ > 0;
   lock.unlock();
   settled_.store(true, std::memory_order_release);
@@ -94,15 +105,54 @@ void OpState::complete() {
   if (wake_waiting) completed_.notify_all();
 }
 
+// Requires: the lock, and a queue.
+CompletionQueue::Pushed OpState::announce() {
+  const CompletionQueue::Pushed event =
+      queue_->push({tag_, handle_, status_, was_seen() ? 0 : CompletionQueue::kUnseen, 0});
+  event_ = event.number;
+  return event;
+}
+
+bool OpState::see() {
+  Sight now = sight_;
+  if (now == Sight::unseen && sight_.compare_exchange_strong(now, Sight::seen)) return true;
+  return now == Sight::seen;
+}
+
+bool OpState::holds_unseen() const {
+  // These two codes are the read's own. Any other error may be the stream's last word.
+  return sight_ == Sight::unseen && done() && status_ != ASPEN_CANCELLED &&
+         status_ != ASPEN_DEADLINE_EXCEEDED;
+}
+
+bool OpState::pass_on(OpState& next) {
+  Sight expected = Sight::unseen;
+  if (!holds_unseen() || ASPEN_MUTANT("capi-abandoned-read-takes-items")) return false;
+  if (!sight_.compare_exchange_strong(expected, Sight::passed_on)) return false;
+  next.result_ = std::move(result_);
+  return true;
+}
+
+void OpState::set_undo(Undo undo) {
+  takes_items();
+  undo_ = std::move(undo);
+}
+
+void OpState::undo_if_unseen(node::Node& node) {
+  std::unique_lock lock(mutex_);
+  if (!undo_ || !done_ || !released_ || status_ != ASPEN_OK || was_seen()) return;
+  Undo undo = std::exchange(undo_, nullptr);
+  lock.unlock();
+  undo(node, result_);
+}
+
 bool OpState::set_queue(std::shared_ptr<CompletionQueue> queue, uint64_t tag) {
   std::unique_lock lock(mutex_);
   if (queue_ != nullptr) return false;
   queue_ = std::move(queue);
   tag_ = tag;
   if (!done_) return true;
-  const int32_t status = result_.error ? static_cast<int32_t>(result_.error->code) : ASPEN_OK;
-  const CompletionQueue::Pushed event = queue_->push({tag_, handle_, status, 0, 0});
-  event_ = event.number;
+  const CompletionQueue::Pushed event = announce();
   lock.unlock();
   if (event.wake) queue_->wake();
   return true;
@@ -130,10 +180,10 @@ bool OpState::done() const {
   return done_;
 }
 
-const OpResult* OpState::result() const {
-  if (settled_) return &result_;
-  if (forked()) return &kLeftInParent;
-  return done() ? &result_ : nullptr;
+const OpResult* OpState::result() {
+  if (!settled_ && forked()) return &kLeftInParent;
+  if (!done()) return nullptr;
+  return see() ? &result_ : &kPassedOn;
 }
 
 std::shared_ptr<NodeHandle> OpState::take_node() {
@@ -155,6 +205,7 @@ void OpState::set_cancel(std::move_only_function<void()> cancel) {
 }
 
 void OpState::cancel() {
+  if (!was_seen()) abandoned_ = true;
   if (settled_ || forked()) return;
   std::move_only_function<void()> cancel;
   {
@@ -235,13 +286,20 @@ void OpState::release() {
   node = std::exchange(node_, nullptr);
   if (queue_ != nullptr && done_) queue_->forget(event_);
   handle_ = nullptr;
+  const bool may_undo = undo_ != nullptr;
   lock.unlock();
+  // A stream keeps the state of its last read, but need not keep a batch that was taken.
+  if (settled_ && was_seen()) {
+    result_.records = nullptr;
+    result_.events = {};
+  }
+  if (const auto owner = may_undo ? owner_.lock() : nullptr) undo_if_unseen(*owner->node);
   if (watch) watch->close();
   if (opened) opened->close();
 }
 
 const OpResult* result_of(const aspen_op_t* op) {
-  return op != nullptr ? static_cast<const OpState&>(*op->state).result() : nullptr;
+  return op != nullptr ? op->state->result() : nullptr;
 }
 
 }  // namespace aspen::capi
@@ -251,15 +309,17 @@ using aspen::capi::result_of;
 
 int32_t aspen_op_wait(aspen_op_t* op, int64_t timeout_ns) {
   if (op == nullptr) return ASPEN_INVALID_ARGUMENT;
-  return op->state->wait(timeout_ns) ? ASPEN_OK : ASPEN_DEADLINE_EXCEEDED;
+  if (!op->state->wait(timeout_ns)) return ASPEN_DEADLINE_EXCEEDED;
+  op->state->see();
+  return ASPEN_OK;
 }
 
 uint8_t aspen_op_done(const aspen_op_t* op) {
-  return op != nullptr && op->state->done() ? 1 : 0;
+  return result_of(op) != nullptr ? 1 : 0;
 }
 
 uint8_t aspen_op_spin(aspen_op_t* op) {
-  return op != nullptr && op->state->spin() ? 1 : 0;
+  return op != nullptr && op->state->spin() ? aspen_op_done(op) : 0;
 }
 
 int32_t aspen_op_set_queue(aspen_op_t* op, aspen_cq_t* queue, uint64_t tag) {
@@ -295,7 +355,16 @@ int32_t aspen_op_status(const aspen_op_t* op) {
   return result->error ? static_cast<int32_t>(result->error->code) : ASPEN_OK;
 }
 
+uint8_t aspen_op_ended(const aspen_op_t* op) {
+  const OpResult* result = result_of(op);
+  return result != nullptr && result->ended ? 1 : 0;
+}
+
 const char* aspen_op_message(const aspen_op_t* op) {
+  if (op == nullptr) {
+    return "the call made no operation: a pointer that it needs is NULL, or an options struct was not filled "
+           "by its _init function";
+  }
   const OpResult* result = result_of(op);
   return result != nullptr && result->error ? result->error->message.c_str() : "";
 }

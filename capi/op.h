@@ -1,7 +1,8 @@
 // Operations (aspen_op_*): the caller's end of one asynchronous call, and its result.
 //
 // Two owners hold one: the caller, until aspen_op_free, and the engine, until it completes. Completing is
-// the engine's last touch: the result is written before `done` is set, and never after.
+// the engine's last touch: the result is written before `done` is set. Only a result that the program has not
+// seen is touched later (pass_on).
 //
 // Thread safety: the result is read only after `done`; everything else under the lock.
 #pragma once
@@ -42,6 +43,10 @@ struct NodeHandle {
   // Of a named store. `of` owns it.
   NodeHandle(NodeHandle& of, std::string name, uint64_t serial);
   bool forked() const;
+  // Stops the plug-ins, and waits for them. Not on the engine thread.
+  void wait_for_plugins();
+  // Whether the node follows docs/reference/endings.md.
+  bool has_uniform_endings() const;
 
   NodeHandle& root = *this;  // of the default store
   const std::string store;
@@ -53,7 +58,9 @@ struct NodeHandle {
   std::vector<std::unique_ptr<NodeHandle>> stores;  // also those of deleted stores, which may still be used
   std::map<std::string, NodeHandle*> newest_stores;
   std::unique_ptr<node::Node> node;
-  std::atomic<bool> hosts_daemons = false;                 // then it has to keep serving while they move away
+  std::atomic<size_t> owners = 0;           // the root's aspen_nodes, without those of plug-ins
+  std::atomic<bool> has_served = false;     // then its services drain before it closes
+  std::atomic<bool> hosts_daemons = false;  // then it has to keep serving while they move away
   enum class PluginUse : uint8_t { none, some, refused };  // refused: it began to close with none
   std::atomic<PluginUse> plugins = PluginUse::none;
 
@@ -66,6 +73,7 @@ struct WatchHandle {
   std::weak_ptr<NodeHandle> node;
   uint64_t id = 0;
   Bytes first_key = {};
+  bool uniform_endings = false;
   // From any thread but the engine's.
   void close() const;
 };
@@ -78,7 +86,8 @@ struct ModuleHandle {
   std::weak_ptr<NodeHandle> node;
   const HandleKind* kind = nullptr;
   uint64_t id = 0;
-  std::string object = {};  // of the operation that opened it
+  std::string object = {};      // of the operation that opened it
+  bool ends_with_node = false;  // the node's close is the end of its stream, and cuts nothing short
   // From any thread but the engine's.
   void close() const;
 };
@@ -105,6 +114,7 @@ struct OpResult {
   std::string text;
   uint64_t revision = 0;
   bool succeeded = false;
+  bool ended = false;  // aspen_op_ended
   int64_t failed_condition = -1;
   std::vector<kv::KeyRecord> entries;
   std::vector<kv::OpResult> changes;
@@ -139,8 +149,26 @@ class OpState {
   bool set_queue(std::shared_ptr<CompletionQueue> queue, uint64_t tag);
   // True in a forked child. There a pending operation has failed, and the lock is never taken.
   bool forked() const { return process_ != this_process(); }
-  // Null while pending.
-  const OpResult* result() const;
+  // Null while pending. Otherwise the program has now seen it.
+  const OpResult* result();
+
+  // An operation that takes items from a stream or a queue has done so only once the program has seen it
+  // complete. Requires, of the first: before the engine starts.
+  void takes_items() { sight_.store(Sight::unseen, std::memory_order_relaxed); }
+  // The program learns that it has completed. False if its result has gone to the next read. Takes no lock.
+  bool see();
+  bool was_seen() const { return sight_ == Sight::seen; }
+  // Whether it was cancelled or freed, even after it has completed.
+  bool abandoned() const { return abandoned_; }
+  // Whether it has completed with a result that the next read would not get, and nobody has seen that.
+  bool holds_unseen() const;
+  // Moves such a result to `next`, and then shows CANCELLED. On the engine thread.
+  bool pass_on(OpState& next);
+  // How to return the items if the operation is freed unseen. Requires: before the engine starts.
+  using Undo = std::move_only_function<void(node::Node&, const OpResult&)>;
+  void set_undo(Undo undo);
+  // Runs that, once the operation is both complete and freed.
+  void undo_if_unseen(node::Node& node);
 
   void set_handle(aspen_op_t* handle) { handle_ = handle; }
   // Requires: before the engine starts.
@@ -172,6 +200,9 @@ class OpState {
   void release();
 
  private:
+  enum class Sight : uint8_t { unseen, seen, passed_on };
+
+  CompletionQueue::Pushed announce();
   bool wait(std::unique_lock<std::mutex>& lock, int64_t timeout_ns);
 
   mutable std::mutex mutex_;
@@ -180,6 +211,10 @@ class OpState {
   uint64_t tag_;
   aspen_op_t* handle_ = nullptr;
   bool done_ = false;
+  int32_t status_ = ASPEN_OK;
+  std::atomic<Sight> sight_ = Sight::seen;
+  std::atomic<bool> abandoned_ = false;
+  Undo undo_;
   std::atomic<bool> settled_ = false;  // done, and its event is in the queue: known without the lock
   uint64_t event_ = 0;                 // its number in the queue
   size_t waiting_ = 0;                 // threads in wait()
@@ -211,7 +246,7 @@ struct aspen_op : aspen::rt::HandedOver {
 
 namespace aspen::capi {
 
-// Null while it is pending, and of NULL.
+// Null while it is pending, and of NULL. Otherwise the program has now seen it.
 const OpResult* result_of(const aspen_op_t* op);
 
 // Makes the pair of ends: *op for the caller, the state for the engine.

@@ -65,7 +65,7 @@ int32_t aspen_txn_new(aspen_node_t* node, aspen_txn_t** out) {
   if (out == nullptr) return ASPEN_INVALID_ARGUMENT;
   *out = nullptr;
   if (node == nullptr || node->handle->forked()) return ASPEN_INVALID_ARGUMENT;
-  *out = new aspen_txn{{node->handle}, std::make_shared<SharedDraft>(), {}};
+  *out = new aspen_txn{aspen_node(node->handle), std::make_shared<SharedDraft>(), {}};
   return ASPEN_OK;
 }
 
@@ -78,7 +78,7 @@ int32_t aspen_txn_branch(aspen_node_t* node, aspen_txn_t* parent, const void* pr
   aspen_call_options_t call;
   auto state = begin(node, options, &call, queue, tag, op);
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
-  Result<> valid = aspen::capi::check_call(call);
+  Result<> valid = aspen::capi::check_call(*node, call);
   if (valid) valid = check_bound(prefix_size);
   if (valid && parent != nullptr && &parent->node.handle->root == &node->handle->root)
     valid = check_store(*node->handle, "the parent branch", *parent->node.handle);
@@ -103,7 +103,7 @@ aspen_txn_t* aspen_op_take_txn(aspen_op_t* op) {
   if (op == nullptr) return nullptr;
   auto [draft, handle] = op->state->take_draft();
   if (draft == nullptr || handle == nullptr) return nullptr;
-  return new aspen_txn{{std::move(handle)}, std::move(draft), {}};
+  return new aspen_txn{aspen_node(std::move(handle)), std::move(draft), {}};
 }
 
 void aspen_txn_free(aspen_txn_t* txn) {
@@ -123,7 +123,7 @@ int32_t aspen_txn_get(aspen_txn_t* txn, const void* key, size_t key_size, const 
   aspen_call_options_t call;
   auto state = begin(txn, options, &call, queue, tag, op);
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
-  Result<> valid = aspen::capi::check_call(call);
+  Result<> valid = aspen::capi::check_call(txn->node, call);
   if (valid) valid = check_key(key_size);
   if (!valid) return aspen::capi::refuse(*state, valid.error());
   aspen::Bytes copied = copy(key, key_size);
@@ -142,7 +142,7 @@ int32_t aspen_txn_range(aspen_txn_t* txn, const aspen_range_options_t* options, 
   auto state = begin(txn, nullptr, &call, queue, tag, op);
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
   call.timeout_ns = copied.timeout_ns;
-  Result<> valid = aspen::capi::check_call(call);
+  Result<> valid = aspen::capi::check_call(txn->node, call);
   Result<kv::RangeRequest> range = aspen::capi::make_range(copied);
   if (!valid || !range) return aspen::capi::refuse(*state, valid ? range.error() : valid.error());
   auto id = txn->node.handle->node->range(txn->draft, *std::move(range), timeout_or_default(call.timeout_ns),
@@ -156,7 +156,7 @@ int32_t aspen_txn_diff(aspen_txn_t* txn, const aspen_call_options_t* options, as
   aspen_call_options_t call;
   auto state = begin(txn, options, &call, queue, tag, op);
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
-  if (Result<> valid = aspen::capi::check_call(call); !valid)
+  if (Result<> valid = aspen::capi::check_call(txn->node, call); !valid)
     return aspen::capi::refuse(*state, valid.error());
   const auto fill = [](kv::ChangeSet& changes, OpResult& result) {
     result.revision = changes.revision;
@@ -189,6 +189,7 @@ int32_t aspen_txn_delete_range(aspen_txn_t* txn, const void* start, size_t start
     return ASPEN_INVALID_ARGUMENT;
   Result<> sizes = check_bound(start_size);
   if (sizes) sizes = check_bound(end_size);
+  if (sizes && start_size + end_size == 0) sizes = aspen::capi::check_unbounded_delete(*txn->node.handle);
   return changed(*txn, sizes ? txn->draft->erase_range(view(start, start_size), view(end, end_size)) : sizes);
 }
 
@@ -227,7 +228,7 @@ int32_t aspen_txn_commit(aspen_txn_t* txn, const aspen_call_options_t* options, 
   aspen_call_options_t call;
   auto state = begin(txn, options, &call, queue, tag, op);
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
-  if (Result<> valid = aspen::capi::check_call(call); !valid) {
+  if (Result<> valid = aspen::capi::check_call(txn->node, call); !valid) {
     return aspen::capi::refuse(*state, valid.error());
   }
   if (call.fence_name != nullptr || call.fence_token != 0) {

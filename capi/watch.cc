@@ -1,4 +1,5 @@
 // Watches (aspen_watch_*).
+#include "capi/calls/reads.h"
 #include "capi/kv_call.h"
 #include "capi/process/simulated.h"
 #include "core/kv/limits.h"
@@ -12,6 +13,7 @@ using aspen::capi::copy;
 using aspen::capi::OpResult;
 using aspen::capi::OpState;
 using aspen::capi::readable;
+using aspen::capi::Reads;
 using aspen::capi::result_of;
 using aspen::capi::WatchHandle;
 using aspen::node::OpenWatches;
@@ -21,6 +23,8 @@ namespace limits = aspen::limits;
 
 struct aspen_watch {
   WatchHandle handle;
+  std::shared_ptr<Reads> reads = std::make_shared<Reads>();
+  std::shared_ptr<std::atomic<bool>> closed = std::make_shared<std::atomic<bool>>(false);
 };
 
 namespace {
@@ -50,7 +54,7 @@ Result<kv::WatchRequest> make_request(const aspen_watch_options_t& options) {
     request.start = copy(options.start, options.start_size);
     request.end = copy(options.end, options.end_size);
   }
-  if (options.progress_ns < 0 || options.timeout_ns < 0) {
+  if (options.progress_ns < 0) {
     return fail(Code::INVALID_ARGUMENT, "times must not be negative");
   }
   if (options.buffer_bytes > limits::kWatchCreditMax) {
@@ -62,11 +66,19 @@ Result<kv::WatchRequest> make_request(const aspen_watch_options_t& options) {
 }
 
 // Nothing was changed by it.
-void complete(OpState& state, const aspen::Error& error) {
+void complete(OpState& state, const aspen::Error& error, bool ended = false) {
   OpResult result;
+  result.ended = ended;
   result.error = error;
   result.error->applied = aspen::Applied::NO;
   state.complete(std::move(result));
+}
+
+void fail_read(OpState& state, aspen::Error error, bool closed, bool uniform_endings) {
+  if (closed && uniform_endings) error = {Code::CANCELLED, "the watch is closed"};
+  if (error.code == Code::DEADLINE_EXCEEDED && error.message.starts_with("task "))  // the runtime's own words
+    error.message = "no key of the watch changed before the deadline";
+  complete(state, error, closed || (uniform_endings && error.code == Code::SHUTDOWN));
 }
 
 void complete(OpState& state, WatchBatch batch) {
@@ -77,6 +89,15 @@ void complete(OpState& state, WatchBatch batch) {
     for (kv::Event& event : item.events) result.events.push_back({item.revision, std::move(event)});
   }
   state.complete(std::move(result));
+}
+
+std::unique_ptr<aspen::node::Operation> make_fetch(const aspen_watch& watch, std::shared_ptr<OpState> read) {
+  auto done = [read = std::move(read), closed = watch.closed,
+               uniform = watch.handle.uniform_endings](Result<WatchBatch> batch) {
+    if (!batch) return fail_read(*read, batch.error(), *closed, uniform);
+    complete(*read, *std::move(batch));
+  };
+  return aspen::node::Node::watch_read(watch.handle.id, std::move(done), watch.handle.first_key);
 }
 
 aspen_entry_t entry_of(const Bytes& key, const std::optional<kv::Record>& record) {
@@ -110,12 +131,15 @@ int32_t aspen_watch_open(aspen_node_t* node, const aspen_watch_options_t* option
   auto state = aspen::capi::make_op(queue, tag, op);
   Result<kv::WatchRequest> request = make_request(copied);
   if (!request) return aspen::capi::refuse(*state, request.error());
+  if (Result<> timely = aspen::capi::check_timeout(*node->handle, copied.timeout_ns); !timely)
+    return aspen::capi::refuse(*state, timely.error());
   const size_t window = copied.buffer_bytes > 0 ? copied.buffer_bytes : limits::kWatchWindowBytes;
   // The node outlives what it calls back.
   auto opened = [state, key = request->start, raw = node->handle->node.get(),
+                 uniform = node->handle->has_uniform_endings(),
                  handle = std::weak_ptr(node->handle)](Result<OpenWatches::Opened> opened) {
     if (!opened) return complete(*state, opened.error());
-    if (!state->hold_watch({handle, opened->id, key})) raw->close_watch(opened->id);
+    if (!state->hold_watch({handle, opened->id, key, uniform})) raw->close_watch(opened->id);
     OpResult result;
     result.succeeded = true;
     result.revision = opened->after;
@@ -139,22 +163,34 @@ aspen_watch_t* aspen_op_take_watch(aspen_op_t* op) {
 }
 
 int32_t aspen_watch_next(aspen_watch_t* watch, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  return aspen_watch_next_within(watch, 0, queue, tag, op);
+}
+
+int32_t aspen_watch_next_within(aspen_watch_t* watch, int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag,
+                                aspen_op_t** op) {
   if (op == nullptr) return ASPEN_INVALID_ARGUMENT;
   *op = nullptr;
   if (watch == nullptr) return ASPEN_INVALID_ARGUMENT;
   auto node = watch->handle.node.lock();
   if (node != nullptr && node->forked()) return ASPEN_INVALID_ARGUMENT;
   auto state = aspen::capi::make_op(queue, tag, op);
-  if (node == nullptr) {
-    return aspen::capi::refuse(*state, aspen::Error(Code::SHUTDOWN, "the node of the watch is closed"));
+  Result<> valid = fail(Code::SHUTDOWN, "the node of the watch is closed");
+  if (node != nullptr) valid = aspen::capi::check_timeout(*node, timeout_ns);
+  if (valid && !watch->reads->admit(state))
+    valid = fail(Code::INVALID_ARGUMENT, "another call waits for this watch's next events; one at a time");
+  if (!valid) {
+    fail_read(*state, valid.error(), *watch->closed, watch->handle.uniform_endings);
+    return ASPEN_OK;
   }
-  auto id = node->node->next(
-      watch->handle.id,
-      [state](Result<WatchBatch> batch) {
-        if (!batch) return complete(*state, batch.error());
-        complete(*state, *std::move(batch));
-      },
-      watch->handle.first_key);
+  std::unique_ptr<Reads::FollowUp> follow_up;
+  if (Reads::FollowUp::is_needed(timeout_ns)) {
+    follow_up = std::make_unique<Reads::FollowUp>();
+    follow_up->node = node->node.get();
+    follow_up->fetch = make_fetch(*watch, follow_up->read);
+  }
+  auto read = make_fetch(*watch, state);
+  if (!*watch->closed) read = Reads::wrap(watch->reads, 0, state, std::move(read), std::move(follow_up));
+  const auto id = node->node->enqueue("watch", timeout_ns, /*waits=*/true, std::move(read));
   aspen::capi::cancel_with(*state, node, id);
   return ASPEN_OK;
 }
@@ -162,6 +198,7 @@ int32_t aspen_watch_next(aspen_watch_t* watch, aspen_cq_t* queue, uint64_t tag, 
 void aspen_watch_close(aspen_watch_t* watch) {
   if (watch == nullptr) return;
   if (aspen::capi::Simulated* simulation = aspen::capi::simulated) simulation->closed(watch);
+  *watch->closed = true;
   watch->handle.close();
 }
 

@@ -889,7 +889,7 @@ func apiServiceDrainWithin(ctx context.Context, handle *apiService, grace time.D
 }
 
 // apiRpcDrain closes all services of this node and waits for the running calls of other nodes, with a
-// default grace period of 2 s. Call it before `aspen_node_close`.
+// default grace period of 2 s. `aspen_node_close` does so too, if there are such calls.
 func apiRpcDrain(ctx context.Context, node *Node) error {
 	var in apiInputs
 	defer in.release(node)

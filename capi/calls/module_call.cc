@@ -38,8 +38,9 @@ OpenHandle::OpenHandle(ModuleHandle handle) : handle_(std::move(handle)) {
     if (const auto owner = handle_.node.lock()) simulation->opened(this, *owner, handle_.kind->name);
   }
   const std::string_view kind = handle_.kind->name;
-  if (kind != "daemon host" && kind != "wasm host") return;
-  if (const auto owner = handle_.node.lock()) owner->root.hosts_daemons = true;
+  if (kind != "service" && kind != "daemon host" && kind != "wasm host") return;
+  if (const auto owner = handle_.node.lock())
+    (kind == "service" ? owner->root.has_served : owner->root.hosts_daemons) = true;
 }
 
 void OpenHandle::close() {
@@ -47,14 +48,6 @@ void OpenHandle::close() {
   if (std::string_view(handle_.kind->name) == "rpc stream") reader_left_ = std::this_thread::get_id();
   if (Simulated* simulation = simulated) simulation->closed(this);
   handle_.close();
-}
-
-bool OpenHandle::begin_wait(const std::shared_ptr<OpState>& state) {
-  const std::lock_guard lock(mutex_);
-  const std::shared_ptr<OpState> other = waiting_.lock();
-  if (other != nullptr && !other->done() && !other->cancel_requested()) return false;
-  waiting_ = state;
-  return true;
 }
 
 void ModuleCompletion::fail(Error error) const {
@@ -67,13 +60,16 @@ void ModuleCompletion::fail(Error error) const {
   }
   error.message = repaired_text(error.message);  // part of it may come from a peer
   OpResult result;
+  result.ended = reads && ends_with_node && error.code == Code::SHUTDOWN;
   result.error = std::move(error);
   state->complete(std::move(result));
 }
 
 void ModuleCompletion::succeed() const {
   state->pending_result().succeeded = true;
+  const bool may_undo = !reads && !state->was_seen();
   state->complete();
+  if (may_undo) state->undo_if_unseen(*node);
 }
 
 void ModuleCompletion::succeed(Plain, Bytes reply) const {
@@ -82,7 +78,8 @@ void ModuleCompletion::succeed(Plain, Bytes reply) const {
 }
 
 void ModuleCompletion::succeed(const HandleKind* kind, uint64_t id, std::string_view object) const {
-  if (!state->hold_handle({state->owner(), kind, id, std::string(object)})) post_close(*node, kind, id);
+  if (!state->hold_handle({state->owner(), kind, id, std::string(object), ends_with_node}))
+    post_close(*node, kind, id);
   succeed();
 }
 
@@ -113,6 +110,17 @@ std::vector<std::string> ModuleCall::about_all(std::vector<std::string> names) {
   return names;
 }
 
+ModuleCompletion ModuleCall::completion_of(std::shared_ptr<OpState> state) const {
+  const bool opens_endless = !stream_ && !finite_ && node_ != nullptr && node_->has_uniform_endings();
+  return {.state = std::move(state),
+          .node = node_ != nullptr ? node_->node.get() : nullptr,
+          .name = traits_.name,
+          .waits = traits_.waits,
+          .read_only = traits_.read_only,
+          .reads = traits_.waits || stream_,
+          .ends_with_node = traits_.waits ? handle_->get().ends_with_node : opens_endless};
+}
+
 std::optional<ModuleCompletion> ModuleCall::admit() {
   if (op_ == nullptr) {
     set_malformed("op");
@@ -120,25 +128,29 @@ std::optional<ModuleCompletion> ModuleCall::admit() {
   }
   *op_ = nullptr;
   if (malformed()) return std::nullopt;
-  ModuleCompletion completion{make_op(queue_, tag_, op_), nullptr, traits_.name, traits_.waits,
-                              traits_.read_only};
+  ModuleCompletion completion = completion_of(make_op(queue_, tag_, op_));
   if (const std::optional<Error>& refused = error()) {
     completion.fail(*refused);
   } else if (node_ == nullptr) {
     completion.fail({Code::SHUTDOWN, Applied::NO, "the node is closed"});
-  } else if (traits_.waits && !handle_->begin_wait(completion.state)) {
+  } else if (traits_.waits && !handle_->reads()->admit(completion.state)) {
     completion.fail({Code::INVALID_ARGUMENT,
                      fmt::format("this {} already has a pending `next`; wait for that one or cancel it",
                                  handle_->get().kind->name)});
   } else {
-    completion.node = node_->node.get();
     completion.state->set_owner(node_);
+    if (undo_) completion.state->set_undo(std::move(undo_));
     return completion;
   }
   return std::nullopt;
 }
 
-void ModuleCall::enqueue(OpState& state, std::unique_ptr<node::Operation> operation) {
+void ModuleCall::enqueue(const std::shared_ptr<OpState>& shared, std::unique_ptr<node::Operation> operation) {
+  OpState& state = *shared;
+  // A close discards the unread items of a stream, and so it does those that the handle keeps.
+  if (traits_.waits && (traits_.inbound || !handle_->closed())) stream_ = 0;
+  if (stream_)
+    operation = Reads::wrap(handle_->reads(), *stream_, shared, std::move(operation), std::move(follow_up_));
   // Nothing answers these, so polling would not make the next one come sooner.
   const bool one_way = traits_.waits || std::string_view(traits_.name).starts_with("channel_publish");
   if (!one_way) rt::note_exchange();

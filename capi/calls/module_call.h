@@ -13,6 +13,7 @@
 
 #include "capi/calls/arguments.h"
 #include "capi/calls/publish_buffer.h"
+#include "capi/calls/reads.h"
 #include "capi/calls/records.h"
 #include "capi/calls/same_store.h"
 #include "capi/node_handle.h"
@@ -47,16 +48,15 @@ class OpenHandle {
   uint64_t id() const { return closed_ && reader_left_ == std::this_thread::get_id() ? 0 : handle_.id; }
   bool forked() const { return process_ != this_process(); }
   void close();
-  // Makes `state` the handle's one pending wait; false if there is another that was not cancelled.
-  bool begin_wait(const std::shared_ptr<OpState>& state);
+  bool closed() const { return closed_; }
+  const std::shared_ptr<Reads>& reads() const { return reads_; }
 
  private:
   const ModuleHandle handle_;
   const uint32_t process_ = this_process();
   std::atomic<bool> closed_ = false;
   std::atomic<std::thread::id> reader_left_;
-  std::mutex mutex_;
-  std::weak_ptr<OpState> waiting_;  // guarded by mutex_
+  const std::shared_ptr<Reads> reads_ = std::make_shared<Reads>();
 };
 
 template <typename Handle>
@@ -75,6 +75,8 @@ struct ModuleCompletion {
   const char* name;
   bool waits;
   bool read_only;
+  bool reads = false;           // an empty batch is the end of its stream
+  bool ends_with_node = false;  // of the handle that it reads or opens
 
   void fail(Error error) const;
   void succeed() const;
@@ -82,6 +84,7 @@ struct ModuleCompletion {
   void succeed(const HandleKind* kind, uint64_t id, std::string_view object) const;
   template <typename Value, typename Record>
   void succeed(Exporter<Value, Record> exporter, std::vector<Value> values) const {
+    state->pending_result().ended = reads && values.empty();
     state->pending_result().records =
         std::make_shared<ExportedRecords<Value, Record>>(std::move(values), exporter);
     succeed();
@@ -172,6 +175,7 @@ class ModuleCall : public ModuleTarget {
   struct Traits {
     const char* name;
     bool waits = false;      // for incoming items: no default timeout, one at a time per handle
+    bool inbound = false;    // those are requests, which it also gives after the handle's close
     bool read_only = false;  // its errors say "not applied"
     bool blocks = false;     // until a condition holds: no default timeout
     bool uncounted = false;  // against the limit of operations in flight
@@ -189,7 +193,8 @@ class ModuleCall : public ModuleTarget {
     Options all;
     if (!read_options(given, &all, offsetof(Options, timeout_ns) + sizeof all.timeout_ns))
       set_malformed("options");
-    timeout_ns_ = duration("timeout_ns", all.timeout_ns);
+    timeout_ns_ = all.timeout_ns;
+    if (node_ != nullptr) set_error(check_timeout(*node_, timeout_ns_));
     if (!traits_.waits && !traits_.blocks && timeout_ns_ <= 0) timeout_ns_ = traits_.default_timeout;
     return all;
   }
@@ -197,6 +202,9 @@ class ModuleCall : public ModuleTarget {
   // Names its object for the inspector; otherwise that is its handle's. NULL is ignored.
   void about(std::initializer_list<const char*> parts);
   std::vector<std::string> about_all(std::vector<std::string> names);
+
+  // The stream that it opens has an end of its own, so the node's close cuts it short.
+  void set_finite(bool finite) { finite_ = finite; }
 
   // Both return the status of the C function.
   template <typename T, typename M, typename... Parameters, typename Inputs, typename As>
@@ -218,12 +226,76 @@ class ModuleCall : public ModuleTarget {
   using PublishMethod = module::Ordered<> (channel::Channels::*)(std::string, std::vector<Bytes>,
                                                                  channel::PublishOptions);
   int32_t submit_publish(PublishMethod method, PublishInputs&& inputs, Plain as);
+  // Like submit(), for what concerns the last batch that the program has seen. While the handle keeps a later
+  // one, an ack has nothing to do, and a nack is refused.
+  template <typename Method, typename Inputs>
+  int32_t submit_ack(Method method, Inputs inputs, Plain /*as*/) {
+    return submit_for_last_batch(method, inputs, {});
+  }
+  template <typename Method, typename Inputs>
+  int32_t submit_nack(Method method, Inputs inputs, Plain /*as*/) {
+    return submit_for_last_batch(
+        method, inputs,
+        fail(Code::INVALID_ARGUMENT,
+             "nack is for the last message of a reliable queue group, before the next read"));
+  }
+  // Like submit(), for a stream that advances only while it is read (reads.h).
+  template <typename T, typename M, typename As>
+  int32_t submit_fetch(rt::Task<Result<T>> (M::*method)(rt::Cx&, uint64_t), std::tuple<uint64_t> inputs,
+                       As as) {
+    const auto run = [method](module::ModuleSet& modules, decltype(inputs)& kept, rt::Cx& cx) {
+      return call_method(modules, method, kept, cx);
+    };
+    if (node_ != nullptr && Reads::FollowUp::is_needed(timeout_ns_)) {
+      follow_up_ = std::make_unique<Reads::FollowUp>();
+      follow_up_->node = node_->node.get();
+      follow_up_->fetch = std::make_unique<MethodOperation<T, As, decltype(run), decltype(inputs)>>(
+          completion_of(follow_up_->read), as, run, std::tuple(inputs));
+      follow_up_->fetch->about.object.append(handle_->get().object);
+    }
+    return start<T>(as, run, inputs);
+  }
+  // Like submit(), for a read of the request of one of a service's calls.
+  template <typename T, typename M, typename As>
+  int32_t submit_receive(rt::Task<Result<T>> (M::*method)(rt::Cx&, uint64_t, uint64_t),
+                         std::tuple<uint64_t, uint64_t> inputs, As as) {
+    stream_ = std::get<1>(inputs);
+    const auto run = [method, reads = reads()](module::ModuleSet& modules, decltype(inputs)& kept,
+                                               rt::Cx& cx) {
+      reads->sweep([&](uint64_t call) { return !modules.get<M>().is_running(std::get<0>(kept), call); });
+      return call_method(modules, method, kept, cx);
+    };
+    return start<T>(as, run, inputs);
+  }
+  // Like submit(), for a take from a queue. If the program never sees the items, they go back.
+  template <typename T, typename M, typename... Parameters, typename Inputs, typename Value, typename Record>
+  int32_t submit_take(rt::Task<Result<T>> (M::*method)(rt::Cx&, Parameters...), Inputs inputs,
+                      Exporter<Value, Record> as) {
+    undo_ = [name = std::get<0>(inputs)](node::Node& node, const OpResult& result) {
+      std::vector<std::string> receipts;
+      for (const Record* item : static_cast<const RecordList<Record>&>(*result.records).pointers)
+        receipts.emplace_back(item->receipt);
+      node.post([name, receipts](module::ModuleSet& modules) { modules.get<M>().give_back(name, receipts); });
+    };
+    return submit(method, std::move(inputs), as);
+  }
 
  private:
+  std::shared_ptr<Reads> reads() const { return handle_ != nullptr ? handle_->reads() : nullptr; }
+
+  template <typename Method, typename Inputs>
+  int32_t submit_for_last_batch(Method method, Inputs& inputs, const Result<>& otherwise) {
+    const auto begin = [method, otherwise, reads = reads()](module::ModuleSet& modules, Inputs& kept) {
+      return reads->holds_unseen() ? module::ready<void>(otherwise) : call_method(modules, method, kept);
+    };
+    return start<void>(Plain{}, begin, inputs);
+  }
+
+  ModuleCompletion completion_of(std::shared_ptr<OpState> state) const;
   // Makes the operation unless the call is malformed. Empty if the engine is not to be asked.
   std::optional<ModuleCompletion> admit();
 
-  void enqueue(OpState& state, std::unique_ptr<node::Operation> operation);
+  void enqueue(const std::shared_ptr<OpState>& state, std::unique_ptr<node::Operation> operation);
 
   // Moves from `inputs`.
   template <typename T, typename As, typename Call, typename Inputs>
@@ -233,8 +305,8 @@ class ModuleCall : public ModuleTarget {
     std::optional<ModuleCompletion> admitted = admit();
     if (!admitted) return malformed() ? ASPEN_INVALID_ARGUMENT : ASPEN_OK;
     const std::shared_ptr<OpState> state = admitted->state;
-    enqueue(*state, std::unique_ptr<node::Operation>(new MethodOperation<T, As, Call, Inputs>(
-                        *std::move(admitted), as, call, std::move(inputs))));
+    enqueue(state, std::unique_ptr<node::Operation>(new MethodOperation<T, As, Call, Inputs>(
+                       *std::move(admitted), as, call, std::move(inputs))));
     return ASPEN_OK;
   }
 
@@ -243,6 +315,10 @@ class ModuleCall : public ModuleTarget {
   uint64_t tag_;
   aspen_op_t** op_;
   int64_t timeout_ns_ = 0;
+  bool finite_ = false;
+  std::optional<uint64_t> stream_;  // of the handle, which it reads
+  std::unique_ptr<Reads::FollowUp> follow_up_;
+  OpState::Undo undo_;
   node::ObjectLabel object_;
 };
 

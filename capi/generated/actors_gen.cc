@@ -138,8 +138,9 @@ int32_t aspen_actor_register(aspen_node_t* node, const char* kind,
 
 int32_t aspen_actor_host_next(aspen_actor_host_t* actor_host, const aspen_actor_options_t* options,
                               aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "actor_host_next", .waits = true, .read_only = true, .essential = true},
-                      actor_host, queue, tag, op);
+  capi::ModuleCall in(
+      {.name = "actor_host_next", .waits = true, .inbound = true, .read_only = true, .essential = true},
+      actor_host, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::daemon::Actors::next_work, std::tuple{in.handle_id()}, &export_actor_work);
 }

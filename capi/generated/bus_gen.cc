@@ -177,5 +177,5 @@ int32_t aspen_bus_subscription_next(aspen_bus_subscription_t* bus_subscription,
   capi::ModuleCall in({.name = "bus_subscription_next", .waits = true, .read_only = true}, bus_subscription,
                       queue, tag, op);
   in.options(options);
-  return in.submit(&aspen::bus::Buses::next, std::tuple{in.handle_id()}, &export_bus_event);
+  return in.submit_fetch(&aspen::bus::Buses::next, std::tuple{in.handle_id()}, &export_bus_event);
 }

@@ -282,7 +282,7 @@ int32_t aspen_subscription_ack(aspen_subscription_t* subscription, const aspen_c
                                aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "subscription_ack", .essential = true}, subscription, queue, tag, op);
   in.options(options);
-  return in.submit(&aspen::channel::Channels::acknowledge, std::tuple{in.handle_id()}, capi::Plain{});
+  return in.submit_ack(&aspen::channel::Channels::acknowledge, std::tuple{in.handle_id()}, capi::Plain{});
 }
 
 int32_t aspen_subscription_nack(aspen_subscription_t* subscription,
@@ -290,8 +290,8 @@ int32_t aspen_subscription_nack(aspen_subscription_t* subscription,
                                 uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "subscription_nack", .essential = true}, subscription, queue, tag, op);
   const auto given = in.options(options);
-  return in.submit(&aspen::channel::Channels::nack, std::tuple{in.handle_id(), given.give_up != 0},
-                   capi::Plain{});
+  return in.submit_nack(&aspen::channel::Channels::nack, std::tuple{in.handle_id(), given.give_up != 0},
+                        capi::Plain{});
 }
 
 int32_t aspen_subscription_drain(aspen_subscription_t* subscription, const aspen_channel_options_t* options,

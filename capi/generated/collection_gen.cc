@@ -154,6 +154,7 @@ int32_t aspen_collection_feed_open(aspen_node_t* node, int32_t kind, const char*
                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "collection_feed_open", .read_only = true}, node, queue, tag, op);
   const auto given = in.options(options);
+  in.set_finite(follow == 0);
   in.about({name});
   return in.submit(
       &aspen::collections::Collections::open,
@@ -179,6 +180,6 @@ int32_t aspen_collection_feed_next(aspen_collection_feed_t* collection_feed,
   capi::ModuleCall in({.name = "collection_feed_next", .waits = true, .read_only = true}, collection_feed,
                       queue, tag, op);
   in.options(options);
-  return in.submit(&aspen::collections::Collections::next, std::tuple{in.handle_id()},
-                   &export_collection_item);
+  return in.submit_fetch(&aspen::collections::Collections::next, std::tuple{in.handle_id()},
+                         &export_collection_item);
 }

@@ -267,8 +267,9 @@ int32_t aspen_daemon_register(aspen_node_t* node, const char* kind,
 
 int32_t aspen_daemon_host_next(aspen_daemon_host_t* daemon_host, const aspen_daemon_options_t* options,
                                aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "daemon_host_next", .waits = true, .read_only = true, .essential = true},
-                      daemon_host, queue, tag, op);
+  capi::ModuleCall in(
+      {.name = "daemon_host_next", .waits = true, .inbound = true, .read_only = true, .essential = true},
+      daemon_host, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::daemon::Daemons::next_work, std::tuple{in.handle_id()}, &export_daemon_work);
 }

@@ -148,6 +148,7 @@ int32_t aspen_event_log_read(aspen_node_t* node, const char* name,
                              aspen_op_t** op) {
   capi::ModuleCall in({.name = "event_log_read", .read_only = true}, node, queue, tag, op);
   const auto given = in.options(options);
+  in.set_finite(given.follow == 0);
   in.about({name});
   return in.submit(&aspen::eventlog::EventLogs::open_reader,
                    std::tuple{in.text("name", name),
@@ -168,7 +169,8 @@ int32_t aspen_log_reader_next(aspen_log_reader_t* log_reader, const aspen_event_
   capi::ModuleCall in({.name = "log_reader_next", .waits = true, .read_only = true}, log_reader, queue, tag,
                       op);
   in.options(options);
-  return in.submit(&aspen::eventlog::EventLogs::next_records, std::tuple{in.handle_id()}, &export_log_record);
+  return in.submit_fetch(&aspen::eventlog::EventLogs::next_records, std::tuple{in.handle_id()},
+                         &export_log_record);
 }
 
 int32_t aspen_event_log_configure(aspen_node_t* node, const char* name,

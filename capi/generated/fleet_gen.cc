@@ -378,6 +378,7 @@ int32_t aspen_daemon_exits_open(aspen_node_t* node, const char* name, const aspe
                                 aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_exits_open", .read_only = true}, node, queue, tag, op);
   const auto given = in.options(options);
+  in.set_finite(true);
   in.about({name});
   return in.submit(&aspen::daemon::Fleet::open_exits, std::tuple{in.text("name", name), given.life},
                    &kDaemonExitsKind);
@@ -388,7 +389,7 @@ int32_t aspen_daemon_exits_next(aspen_daemon_exits_t* daemon_exits, const aspen_
   capi::ModuleCall in({.name = "daemon_exits_next", .waits = true, .read_only = true}, daemon_exits, queue,
                       tag, op);
   in.options(options);
-  return in.submit(&aspen::daemon::Fleet::next_exits, std::tuple{in.handle_id()}, &export_daemon_exit);
+  return in.submit_fetch(&aspen::daemon::Fleet::next_exits, std::tuple{in.handle_id()}, &export_daemon_exit);
 }
 
 int32_t aspen_daemon_hand_over(aspen_node_t* node, const aspen_fleet_options_t* options, aspen_cq_t* queue,

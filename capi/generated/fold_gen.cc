@@ -186,8 +186,9 @@ int32_t aspen_fold_open(aspen_node_t* node, const char* name, const aspen_fold_o
 
 int32_t aspen_fold_next(aspen_fold_t* fold, const aspen_fold_options_t* options, aspen_cq_t* queue,
                         uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "fold_next", .waits = true, .read_only = true, .essential = true}, fold, queue,
-                      tag, op);
+  capi::ModuleCall in(
+      {.name = "fold_next", .waits = true, .inbound = true, .read_only = true, .essential = true}, fold,
+      queue, tag, op);
   in.options(options);
   return in.submit(&aspen::projection::Folds::next_work, std::tuple{in.handle_id()}, &export_fold_work);
 }

@@ -702,8 +702,9 @@ int32_t aspen_jobs_work(aspen_node_t* node, const char* kind, const aspen_jobs_w
 
 int32_t aspen_jobs_worker_next(aspen_jobs_worker_t* jobs_worker, const aspen_jobs_options_t* options,
                                aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "jobs_worker_next", .waits = true, .read_only = true, .essential = true},
-                      jobs_worker, queue, tag, op);
+  capi::ModuleCall in(
+      {.name = "jobs_worker_next", .waits = true, .inbound = true, .read_only = true, .essential = true},
+      jobs_worker, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::jobs::Jobs::next_requests, std::tuple{in.handle_id()}, &export_jobs_request);
 }

@@ -223,7 +223,7 @@ int32_t aspen_leader_watch_next(aspen_leader_watch_t* leader_watch, const aspen_
   capi::ModuleCall in({.name = "leader_watch_next", .waits = true, .read_only = true}, leader_watch, queue,
                       tag, op);
   in.options(options);
-  return in.submit(&aspen::coord::Locks::next_leader, std::tuple{in.handle_id()}, &export_leader);
+  return in.submit_fetch(&aspen::coord::Locks::next_leader, std::tuple{in.handle_id()}, &export_leader);
 }
 
 int32_t aspen_barrier_join(aspen_node_t* node, const char* name, uint32_t parties,

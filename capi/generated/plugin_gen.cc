@@ -110,6 +110,7 @@ int32_t aspen_plugin_call_stream(aspen_node_t* node, const char* target, const v
                                  aspen_op_t** op) {
   capi::ModuleCall in({.name = "plugin_call_stream"}, node, queue, tag, op);
   const auto given = in.options(options);
+  in.set_finite(true);
   in.about({target});
   return in.submit(
       &aspen::plugin::Plugins::call_stream,

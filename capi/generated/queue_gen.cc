@@ -136,16 +136,17 @@ int32_t aspen_queue_take(aspen_node_t* node, const char* name, const aspen_queue
   capi::ModuleCall in({.name = "queue_take", .read_only = true, .blocks = true}, node, queue, tag, op);
   const auto given = in.options(options);
   in.about({name});
-  return in.submit(&aspen::coord::Queues::take,
-                   std::tuple{in.text("name", name),
-                              aspen::coord::queue::TakeOptions{
-                                  .count_max = given.count_max,
-                                  .visibility = in.duration("visibility_ns", given.visibility_ns),
-                                  .attempts_max = given.attempts_max,
-                                  .items_max = given.items_max,
-                                  .backoff = in.duration("backoff_ns", given.backoff_ns),
-                                  .dedup_window = in.duration("dedup_window_ns", given.dedup_window_ns)}},
-                   &export_queue_item);
+  return in.submit_take(
+      &aspen::coord::Queues::take,
+      std::tuple{in.text("name", name),
+                 aspen::coord::queue::TakeOptions{
+                     .count_max = given.count_max,
+                     .visibility = in.duration("visibility_ns", given.visibility_ns),
+                     .attempts_max = given.attempts_max,
+                     .items_max = given.items_max,
+                     .backoff = in.duration("backoff_ns", given.backoff_ns),
+                     .dedup_window = in.duration("dedup_window_ns", given.dedup_window_ns)}},
+      &export_queue_item);
 }
 
 int32_t aspen_queue_try_take(aspen_node_t* node, const char* name, const aspen_queue_take_options_t* options,
@@ -153,16 +154,17 @@ int32_t aspen_queue_try_take(aspen_node_t* node, const char* name, const aspen_q
   capi::ModuleCall in({.name = "queue_try_take", .read_only = true}, node, queue, tag, op);
   const auto given = in.options(options);
   in.about({name});
-  return in.submit(&aspen::coord::Queues::try_take,
-                   std::tuple{in.text("name", name),
-                              aspen::coord::queue::TakeOptions{
-                                  .count_max = given.count_max,
-                                  .visibility = in.duration("visibility_ns", given.visibility_ns),
-                                  .attempts_max = given.attempts_max,
-                                  .items_max = given.items_max,
-                                  .backoff = in.duration("backoff_ns", given.backoff_ns),
-                                  .dedup_window = in.duration("dedup_window_ns", given.dedup_window_ns)}},
-                   &export_queue_item);
+  return in.submit_take(
+      &aspen::coord::Queues::try_take,
+      std::tuple{in.text("name", name),
+                 aspen::coord::queue::TakeOptions{
+                     .count_max = given.count_max,
+                     .visibility = in.duration("visibility_ns", given.visibility_ns),
+                     .attempts_max = given.attempts_max,
+                     .items_max = given.items_max,
+                     .backoff = in.duration("backoff_ns", given.backoff_ns),
+                     .dedup_window = in.duration("dedup_window_ns", given.dedup_window_ns)}},
+      &export_queue_item);
 }
 
 int32_t aspen_queue_ack(aspen_node_t* node, const char* name, const char* const* receipts,
@@ -277,8 +279,9 @@ int32_t aspen_queue_work(aspen_node_t* node, const char* name, const aspen_queue
 
 int32_t aspen_worker_next(aspen_worker_t* worker, const aspen_queue_options_t* options, aspen_cq_t* queue,
                           uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "worker_next", .waits = true, .read_only = true, .essential = true}, worker,
-                      queue, tag, op);
+  capi::ModuleCall in(
+      {.name = "worker_next", .waits = true, .inbound = true, .read_only = true, .essential = true}, worker,
+      queue, tag, op);
   in.options(options);
   return in.submit(&aspen::coord::Queues::next_items, std::tuple{in.handle_id()}, &export_queue_item);
 }

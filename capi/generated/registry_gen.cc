@@ -124,5 +124,5 @@ int32_t aspen_registry_watch_next(aspen_registry_watch_t* registry_watch,
   capi::ModuleCall in({.name = "registry_watch_next", .waits = true, .read_only = true}, registry_watch,
                       queue, tag, op);
   in.options(options);
-  return in.submit(&aspen::collections::Registry::next, std::tuple{in.handle_id()}, &export_endpoint);
+  return in.submit_fetch(&aspen::collections::Registry::next, std::tuple{in.handle_id()}, &export_endpoint);
 }

@@ -251,6 +251,7 @@ int32_t aspen_rpc_call_stream(aspen_node_t* node, const char* target, const void
                               aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "rpc_call_stream"}, node, queue, tag, op);
   const auto given = in.options(options);
+  in.set_finite(true);
   in.about({target});
   return in.submit(
       &aspen::rpc::Rpc::call_stream,
@@ -282,6 +283,7 @@ int32_t aspen_rpc_open(aspen_node_t* node, const char* target, uint8_t duplex,
                        aspen_op_t** op) {
   capi::ModuleCall in({.name = "rpc_open"}, node, queue, tag, op);
   const auto given = in.options(options);
+  in.set_finite(true);
   in.about({target});
   return in.submit(
       &aspen::rpc::Rpc::open_call,
@@ -382,8 +384,9 @@ int32_t aspen_rpc_serve(aspen_node_t* node, const char* name, const char* const*
 
 int32_t aspen_service_next(aspen_service_t* service, const aspen_rpc_options_t* options, aspen_cq_t* queue,
                            uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "service_next", .waits = true, .read_only = true, .essential = true}, service,
-                      queue, tag, op);
+  capi::ModuleCall in(
+      {.name = "service_next", .waits = true, .inbound = true, .read_only = true, .essential = true}, service,
+      queue, tag, op);
   in.options(options);
   return in.submit(&aspen::rpc::Rpc::next_requests, std::tuple{in.handle_id()}, &export_rpc_request);
 }
@@ -393,7 +396,7 @@ int32_t aspen_service_receive(aspen_service_t* service, uint64_t call, const asp
   capi::ModuleCall in({.name = "service_receive", .read_only = true, .blocks = true, .uncounted = true},
                       service, queue, tag, op);
   in.options(options);
-  return in.submit(&aspen::rpc::Rpc::receive, std::tuple{in.handle_id(), call}, &export_rpc_body);
+  return in.submit_receive(&aspen::rpc::Rpc::receive, std::tuple{in.handle_id(), call}, &export_rpc_body);
 }
 
 int32_t aspen_service_caller_prefixes(aspen_service_t* service, uint64_t call, const char* permission,

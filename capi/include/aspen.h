@@ -21,8 +21,14 @@
  * Operations. A call that may take time makes an operation: `(..., queue, tag, &op)`. It completes exactly
  * once, never inside the call. Its completion is an event on `queue`, carrying `tag`; with a NULL queue it is
  * waited for with aspen_op_wait. The call itself returns ASPEN_OK, or ASPEN_INVALID_ARGUMENT when a pointer
- * it needs is NULL, or a struct_size is unknown (then no operation exists and *op is NULL). Every other fault
- * is the operation's status, with a message that names it.
+ * it needs is NULL, or a struct_size is unknown (then no operation exists, *op is NULL, and aspen_op_message
+ * of that NULL says so). Every other fault is the operation's status, with a message that names it.
+ *
+ * Streams. A handle owns its stream. A _next takes its items when the program learns that it has completed:
+ * from a wait, from its event, or from a function that reads it. If it is freed before that, or the following
+ * _next begins, that one gets the items, whatever its `count_max`. One _next may be pending at a time, but
+ * one that was cancelled or freed does not count. docs/reference/endings.md has all the ways in which they
+ * end.
  *
  * Ownership. Inputs are copied before a call returns. A `T** out` is the caller's and has one
  * aspen_<noun>_free, which takes NULL, runs on any thread and in any order. What is read from an operation
@@ -34,9 +40,9 @@
  *
  * Threads. Every function may be called from any thread at the same time, except that an object must not be
  * freed while another thread is inside a call with it. The library calls back only aspen_log_fn. It installs
- * no signal handler, writes to no standard stream and does not exit. After a fork, a child's copies of
- * handles are inert: calls with them are refused, freeing them leaves the parent alone. A child opens nodes
- * of its own; only clients, if the parent has opened a data directory.
+ * no signal handler and does not exit. It writes only the lines of aspen_log_set to standard error. After a
+ * fork, a child's copies of handles are inert: calls with them are refused, freeing them leaves the parent
+ * alone. A child opens nodes of its own; only clients, if the parent has opened a data directory.
  */
 #ifndef ASPEN_H
 #define ASPEN_H
@@ -70,7 +76,7 @@ ASPEN_API const char* aspen_version(void);
 /* Grows when functions or trailing struct fields are added; never shrinks within a major version. */
 ASPEN_API uint32_t aspen_abi_version(void);
 /* That of this header. */
-enum { ASPEN_ABI_VERSION = 19 };
+enum { ASPEN_ABI_VERSION = 20 };
 
 /* ---- errors ----------------------------------------------------------------------------------------- */
 
@@ -205,13 +211,16 @@ ASPEN_API int32_t aspen_cq_new(aspen_cq_t** out);
 /* Events not yet taken are dropped; operations that still name the queue complete without it. */
 ASPEN_API void aspen_cq_free(aspen_cq_t* queue);
 /* A descriptor that is readable while events wait: for poll, epoll, an event loop. Not to be read or closed.
- */
+ * It also suits an edge trigger, because an aspen_cq_poll that leaves events behind signals it again. */
 ASPEN_API int aspen_cq_fd(const aspen_cq_t* queue);
 /* Takes up to `max` events, oldest first, and returns how many. Never waits. */
 ASPEN_API size_t aspen_cq_poll(aspen_cq_t* queue, aspen_event_t* events, size_t max);
 /* Waits until an event is there: ASPEN_OK, or ASPEN_DEADLINE_EXCEEDED after `timeout_ns` (negative: no
  * limit). */
 ASPEN_API int32_t aspen_cq_wait(aspen_cq_t* queue, int64_t timeout_ns);
+/* Adds an event with `tag`, a NULL op and ASPEN_OK, to wake a thread that waits on the queue. It takes a
+ * lock, so it is not for signal handlers. */
+ASPEN_API int32_t aspen_cq_post(aspen_cq_t* queue, uint64_t tag);
 
 /* ---- operations ------------------------------------------------------------------------------------- */
 
@@ -229,7 +238,8 @@ ASPEN_API int32_t aspen_op_set_queue(aspen_op_t* op, aspen_cq_t* queue, uint64_t
  * late, with its result. */
 ASPEN_API void aspen_op_cancel(aspen_op_t* op);
 /* A pending operation is cancelled and freed when it has completed; its event then carries a NULL op. Freeing
- * a pending aspen_node_open waits until what it began is undone. */
+ * a pending aspen_node_open waits until what it began is undone. So keep a write or a publish until it has
+ * completed. A take from a queue that is freed before the program saw it complete returns its items. */
 ASPEN_API void aspen_op_free(aspen_op_t* op);
 
 /* A deadline and a cancellation that operations inherit, on any node. `timeout_ns` 0 is no deadline. _end
@@ -244,11 +254,16 @@ ASPEN_API void aspen_lifetime_free(aspen_lifetime_t* lifetime);
 /* Applies to the operations that this thread starts from now on. `handler` is that field of the request that
  * the thread works on, or 0. `task` is any number for a coroutine that does one thing at a time. If it is 0,
  * an operation without a queue has the thread's id, and another has no task. aspen_inspect and the search for
- * deadlocks use both numbers. `lifetime` may be NULL, and may be freed while it is set. */
+ * deadlocks use both numbers. `lifetime` may be NULL. It may be freed while it is set, but that ends it:
+ * the thread's operations then fail with CANCELLED until it calls this function again. */
 ASPEN_API void aspen_set_origin(uint64_t handler, uint64_t task, const aspen_lifetime_t* lifetime);
 
 /* The following read a completed operation; on a pending one they give the zero value (status: INTERNAL). */
 ASPEN_API int32_t aspen_op_status(const aspen_op_t* op);
+/* Of a _next: 1 if a loop over the stream is over, and nothing was cut short. That is an empty batch, or a
+ * watch that was closed. With the defaults of 0.5 it is also the node's close, for a stream without an end of
+ * its own. The last two have a status other than ASPEN_OK, so ask this first. */
+ASPEN_API uint8_t aspen_op_ended(const aspen_op_t* op);
 /* For people: which thing, which limit, what to do. Empty when the status is ASPEN_OK. */
 ASPEN_API const char* aspen_op_message(const aspen_op_t* op);
 /* For programs: the cause, such as "disk_full" (docs/reference/reasons.md); "" when it has none. Static. */
@@ -368,12 +383,13 @@ ASPEN_API void aspen_node_options_init(aspen_node_options_t* options, size_t str
 ASPEN_API int32_t aspen_node_open(const aspen_node_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                   aspen_op_t** op);
 /* Leaves: hands leadership on when it has it, completes all operations of the node (SHUTDOWN), flushes and
- * closes its data. Later calls with the node complete with SHUTDOWN. A host of daemons first moves them, as
- * aspen_daemon_hand_over does, and serves until then; cancelling the operation skips the rest of that.
- * Plug-ins stop before all this. If one fails to, the node closes and the operation has that error. */
+ * closes its data. Later calls with the node complete with SHUTDOWN. First it drains its services if they
+ * have calls, as aspen_rpc_drain does, and moves its daemons, as aspen_daemon_hand_over does. Keep answering
+ * their requests until then; cancelling the operation skips the rest of that. Plug-ins stop before all this.
+ * If one fails to, the node closes and the operation has that error. */
 ASPEN_API int32_t aspen_node_close(aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 /* Closes an open node first, waiting for it. One whose transactions are not freed yet stays open until they
- * are. It does not move daemons. */
+ * are. It neither drains services nor moves daemons. */
 ASPEN_API void aspen_node_free(aspen_node_t* node);
 
 /* Borrowed from the node. The id is 52 characters; the address is "" without a network. */
@@ -991,12 +1007,15 @@ ASPEN_API aspen_watch_t* aspen_op_take_watch(aspen_op_t* op);
 /* Completes with the events of one or more whole revisions, or with a mark, which has none. In both cases
  * everything up to aspen_op_revision was told, by this operation or one before: a watch that is opened with
  * the revision after that, at any node, goes on from there. It may take forever; cancelling it loses nothing,
- * the next one goes on. One at a time: another is INVALID_ARGUMENT until it has completed.
+ * the next one goes on. One at a time: another is INVALID_ARGUMENT while it is pending and not cancelled.
  *
  * A status of COMPACTED, LIMIT_EXCEEDED, PERMISSION_DENIED or SHUTDOWN ends the watch, and every further
  * operation says the same. To go on after COMPACTED, with the state as it is, read the range and watch from
  * the revision after that of the read. */
 ASPEN_API int32_t aspen_watch_next(aspen_watch_t* watch, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+/* The same, with DEADLINE_EXCEEDED after `timeout_ns`; 0: no limit. */
+ASPEN_API int32_t aspen_watch_next_within(aspen_watch_t* watch, int64_t timeout_ns, aspen_cq_t* queue,
+                                          uint64_t tag, aspen_op_t** op);
 
 enum { ASPEN_EVENT_PUT = 1, ASPEN_EVENT_DELETE = 2 };
 
@@ -1016,7 +1035,8 @@ ASPEN_API int32_t aspen_op_watch_event(const aspen_op_t* op, size_t index, aspen
 /* The lease of that event's `previous`; 0: none. */
 ASPEN_API uint64_t aspen_op_event_previous_lease(const aspen_op_t* op, size_t index);
 
-/* Ends the watch at once; a next that waits completes with CANCELLED, further ones with INVALID_ARGUMENT. */
+/* Ends the watch at once; a next that waits completes with CANCELLED. So do further ones; with defaults
+ * before 0.5 they have INVALID_ARGUMENT. aspen_op_ended is 1 for all of them. */
 ASPEN_API void aspen_watch_close(aspen_watch_t* watch);
 /* Closes it too. The node need not be open any more. */
 ASPEN_API void aspen_watch_free(aspen_watch_t* watch);
@@ -1410,8 +1430,10 @@ ASPEN_API int32_t aspen_tuple_item(const aspen_tuple_t* tuple, size_t index, asp
 
 /* These work on every kind of node, including an embedded one. examples/c has complete programs.
  *
- * Timeouts. `timeout_ns` 0 means 10 s, except that a _next function then waits without limit. INT64_MAX is no
- * limit for any function.
+ * Timeouts. `timeout_ns` 0 is the default: 10 s, unless the function's comment gives another. INT64_MAX is no
+ * limit. With 1, a _next gives what has arrived and does not wait. A negative timeout has passed: the
+ * operation does nothing, and fails with DEADLINE_EXCEEDED, or with defaults before 0.5 with
+ * INVALID_ARGUMENT. Only in aspen_op_wait and aspen_cq_wait does it mean no limit.
  *
  * Results. aspen_op_<record> returns one record; aspen_op_<record>_list returns `*count` pointers to records.
  * Both give NULL (and 0) if the operation is pending, failed or has another kind of result. Records belong to
@@ -1420,8 +1442,8 @@ ASPEN_API int32_t aspen_tuple_item(const aspen_tuple_t* tuple, size_t index, asp
  *
  * Handles. aspen_op_take_<handle> gives the caller the handle of a successful operation, once; a handle that
  * nobody took is closed by aspen_op_free. _close is idempotent and completes a pending _next with an empty
- * batch. _free also closes. A handle does not keep its node open: once the node is closed, its operations
- * fail with SHUTDOWN.
+ * batch, or with CANCELLED if that cuts the reply of a call short. _free also closes. A handle does not keep
+ * its node open: once the node is closed, its operations fail with SHUTDOWN.
  *
  * Receiving. One _next may be pending per handle; a second fails with INVALID_ARGUMENT. A _next that fails by
  * timeout or cancellation has consumed nothing. A cancellation can come too late, so wait for the operation
@@ -1581,7 +1603,7 @@ ASPEN_API void aspen_actor_options_init(aspen_actor_options_t* options, size_t s
 
 /* Waits for calls. They can run at the same time, except for one that `follows`. An item that failed, or
  * whose new state is over the limit, leaves the state that it got. An empty batch means that the handle
- * is closed. Result: aspen_op_actor_work_list. */
+ * is closed. No default timeout. Result: aspen_op_actor_work_list. */
 ASPEN_API int32_t aspen_actor_host_next(aspen_actor_host_t* actor_host, const aspen_actor_options_t* options,
                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
@@ -1903,8 +1925,8 @@ typedef struct aspen_blob_put_options {
 ASPEN_API void aspen_blob_put_options_init(aspen_blob_put_options_t* options, size_t struct_size);
 
 /* Stores a blob. Completes when a majority of its replicas is synced, or with a code all shards. `data`:
- * at most ASPEN_LIMIT_BLOB_CALL_BYTES. Result: aspen_op_blob_info. Errors: LIMIT_EXCEEDED,
- * QUOTA_EXCEEDED, UNAVAILABLE, PERMISSION_DENIED. */
+ * at most ASPEN_LIMIT_BLOB_CALL_BYTES. No default timeout. Result: aspen_op_blob_info. Errors:
+ * LIMIT_EXCEEDED, QUOTA_EXCEEDED, UNAVAILABLE, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_blob_put(aspen_node_t* node, const void* data, size_t data_size,
                                  const aspen_blob_put_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                  aspen_op_t** op);
@@ -1916,24 +1938,25 @@ typedef struct aspen_blob_options {
 ASPEN_API void aspen_blob_options_init(aspen_blob_options_t* options, size_t struct_size);
 
 /* Reads `length` verified bytes from `offset`, or fewer at the end. A `length` of 0 means all the rest.
- * Result: aspen_op_reply. Errors: NOT_FOUND, CORRUPT, UNAVAILABLE, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ * No default timeout. Result: aspen_op_reply. Errors: NOT_FOUND, CORRUPT, UNAVAILABLE, LIMIT_EXCEEDED,
+ * PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_blob_get(aspen_node_t* node, const char* digest, uint64_t offset, uint64_t length,
                                  const aspen_blob_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                  aspen_op_t** op);
 
-/* Starts a blob that is written in parts. Result: aspen_op_take_blob_writer. Errors: LIMIT_EXCEEDED,
- * QUOTA_EXCEEDED, UNAVAILABLE, PERMISSION_DENIED. */
+/* Starts a blob that is written in parts. No default timeout. Result: aspen_op_take_blob_writer. Errors:
+ * LIMIT_EXCEEDED, QUOTA_EXCEEDED, UNAVAILABLE, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_blob_create(aspen_node_t* node, const aspen_blob_put_options_t* options,
                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* Appends bytes, in the order of the calls. Completes when the holders keep up. An error ends the blob.
- * Errors: LIMIT_EXCEEDED, QUOTA_EXCEEDED, UNAVAILABLE. */
+ * No default timeout. Errors: LIMIT_EXCEEDED, QUOTA_EXCEEDED, UNAVAILABLE. */
 ASPEN_API int32_t aspen_blob_writer_write(aspen_blob_writer_t* blob_writer, const void* data,
                                           size_t data_size, const aspen_blob_options_t* options,
                                           aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
-/* Ends the blob. Completes when a majority of its replicas is synced, or with a code all shards. Result:
- * aspen_op_blob_info. Errors: QUOTA_EXCEEDED, UNAVAILABLE. */
+/* Ends the blob. Completes when a majority of its replicas is synced, or with a code all shards. No
+ * default timeout. Result: aspen_op_blob_info. Errors: QUOTA_EXCEEDED, UNAVAILABLE. */
 ASPEN_API int32_t aspen_blob_writer_finish(aspen_blob_writer_t* blob_writer,
                                            const aspen_blob_options_t* options, aspen_cq_t* queue,
                                            uint64_t tag, aspen_op_t** op);
@@ -1948,8 +1971,8 @@ ASPEN_API int32_t aspen_blob_reader_info(aspen_blob_reader_t* blob_reader,
                                          const aspen_blob_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                          aspen_op_t** op);
 
-/* Reads like blob_get. After an error the reader can still be used. Result: aspen_op_reply. Errors:
- * NOT_FOUND, CORRUPT, UNAVAILABLE, LIMIT_EXCEEDED. */
+/* Reads like blob_get. After an error the reader can still be used. No default timeout. Result:
+ * aspen_op_reply. Errors: NOT_FOUND, CORRUPT, UNAVAILABLE, LIMIT_EXCEEDED. */
 ASPEN_API int32_t aspen_blob_reader_read(aspen_blob_reader_t* blob_reader, uint64_t offset, uint64_t length,
                                          const aspen_blob_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                          aspen_op_t** op);
@@ -1991,8 +2014,9 @@ typedef struct aspen_blob_convert_options {
 } aspen_blob_convert_options_t;
 ASPEN_API void aspen_blob_convert_options_init(aspen_blob_convert_options_t* options, size_t struct_size);
 
-/* Changes a blob to an erasure code or to full copies. It keeps its digest, and stays readable. Result:
- * aspen_op_blob_info. Errors: NOT_FOUND, QUOTA_EXCEEDED, UNAVAILABLE, UNSUPPORTED, PERMISSION_DENIED. */
+/* Changes a blob to an erasure code or to full copies. It keeps its digest, and stays readable. No
+ * default timeout. Result: aspen_op_blob_info. Errors: NOT_FOUND, QUOTA_EXCEEDED, UNAVAILABLE,
+ * UNSUPPORTED, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_blob_convert(aspen_node_t* node, const char* digest,
                                      const aspen_blob_convert_options_t* options, aspen_cq_t* queue,
                                      uint64_t tag, aspen_op_t** op);
@@ -2004,12 +2028,14 @@ typedef struct aspen_blob_collect_options {
 } aspen_blob_collect_options_t;
 ASPEN_API void aspen_blob_collect_options_init(aspen_blob_collect_options_t* options, size_t struct_size);
 
-/* Deletes the blobs that have no pin now. Result: aspen_op_blobs_collected. Errors: PERMISSION_DENIED. */
+/* Deletes the blobs that have no pin now. No default timeout. Result: aspen_op_blobs_collected. Errors:
+ * PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_blob_collect(aspen_node_t* node, const aspen_blob_collect_options_t* options,
                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* Adds a blob whose bytes stay in outside storage. `location` is STORE:PATH, where STORE is an RPC
- * service. Result: aspen_op_blob_info. Errors: UNAVAILABLE, REMOTE_ERROR, PERMISSION_DENIED. */
+ * service. No default timeout. Result: aspen_op_blob_info. Errors: UNAVAILABLE, REMOTE_ERROR,
+ * PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_blob_link(aspen_node_t* node, const char* location,
                                   const aspen_blob_put_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                   aspen_op_t** op);
@@ -2159,8 +2185,8 @@ ASPEN_API int32_t aspen_bus_statistics(aspen_bus_t* bus, const aspen_bus_options
 ASPEN_API int32_t aspen_bus_subscribe(aspen_bus_t* bus, const aspen_bus_read_options_t* options,
                                       aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
-/* Waits for events, also through outages of the back end. An empty batch is the end of the stream.
- * Result: aspen_op_bus_event_list. Errors: COMPACTED, NOT_FOUND. */
+/* Waits for events, also through outages of the back end. An empty batch is the end of the stream. No
+ * default timeout. Result: aspen_op_bus_event_list. Errors: COMPACTED, NOT_FOUND. */
 ASPEN_API int32_t aspen_bus_subscription_next(aspen_bus_subscription_t* bus_subscription,
                                               const aspen_bus_options_t* options, aspen_cq_t* queue,
                                               uint64_t tag, aspen_op_t** op);
@@ -2384,8 +2410,8 @@ typedef struct aspen_receive_options {
 } aspen_receive_options_t;
 ASPEN_API void aspen_receive_options_init(aspen_receive_options_t* options, size_t struct_size);
 
-/* Acknowledges the previous batch and waits for messages. An empty batch is the end of the stream.
- * Result: aspen_op_channel_message_list. Errors: BACKPRESSURE. */
+/* Acknowledges the previous batch and waits for messages. An empty batch is the end of the stream. No
+ * default timeout. Result: aspen_op_channel_message_list. Errors: BACKPRESSURE. */
 ASPEN_API int32_t aspen_subscription_next(aspen_subscription_t* subscription,
                                           const aspen_receive_options_t* options, aspen_cq_t* queue,
                                           uint64_t tag, aspen_op_t** op);
@@ -2465,8 +2491,8 @@ ASPEN_API int32_t aspen_producer_snapshot(aspen_producer_t* producer, const void
                                           const aspen_channel_options_t* options, aspen_cq_t* queue,
                                           uint64_t tag, aspen_op_t** op);
 
-/* Lists the consumers once at least `active_min` are active. Has no default timeout. Result:
- * aspen_op_consumer_info_list. */
+/* Lists the consumers once at least `active_min` are active. Has no default timeout. No default timeout.
+ * Result: aspen_op_consumer_info_list. */
 ASPEN_API int32_t aspen_producer_consumers(aspen_producer_t* producer, uint32_t active_min,
                                            const aspen_channel_options_t* options, aspen_cq_t* queue,
                                            uint64_t tag, aspen_op_t** op);
@@ -2671,7 +2697,8 @@ typedef struct aspen_collection_options {
 ASPEN_API void aspen_collection_options_init(aspen_collection_options_t* options, size_t struct_size);
 
 /* Waits, by default without a time limit, until there is an item, and returns the first value. `kind`:
- * ASPEN_COLLECTION_KIND_*. Result: aspen_op_reply. Errors: WRONG_KIND, PERMISSION_DENIED. */
+ * ASPEN_COLLECTION_KIND_*. No default timeout. Result: aspen_op_reply. Errors: WRONG_KIND,
+ * PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_collection_wait(aspen_node_t* node, int32_t kind, const char* name,
                                         const aspen_collection_options_t* options, aspen_cq_t* queue,
                                         uint64_t tag, aspen_op_t** op);
@@ -2689,8 +2716,8 @@ ASPEN_API int32_t aspen_collection_feed_describe(aspen_collection_feed_t* collec
                                                  const aspen_collection_options_t* options, aspen_cq_t* queue,
                                                  uint64_t tag, aspen_op_t** op);
 
-/* Waits for the next items or changes. An empty batch is the end of the stream. Result:
- * aspen_op_collection_item_list. Errors: COMPACTED. */
+/* Waits for the next items or changes. An empty batch is the end of the stream. No default timeout.
+ * Result: aspen_op_collection_item_list. Errors: COMPACTED. */
 ASPEN_API int32_t aspen_collection_feed_next(aspen_collection_feed_t* collection_feed,
                                              const aspen_collection_options_t* options, aspen_cq_t* queue,
                                              uint64_t tag, aspen_op_t** op);
@@ -2746,8 +2773,9 @@ ASPEN_API void aspen_member_decommission_options_init(aspen_member_decommission_
                                                       size_t struct_size);
 
 /* Does what aspen_member_remove does, with options and a full result. The default timeout is 10 minutes.
- * Meanwhile the node's metric `copies_removal_left` counts the copies that are still to move. Result:
- * aspen_op_member_removal. Errors: INVALID_ARGUMENT, NOT_FOUND, UNAVAILABLE, PERMISSION_DENIED. */
+ * Meanwhile the node's metric `copies_removal_left` counts the copies that are still to move. Its default
+ * timeout is its own. Result: aspen_op_member_removal. Errors: INVALID_ARGUMENT, NOT_FOUND, UNAVAILABLE,
+ * PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_member_decommission(aspen_node_t* node, const char* node_id,
                                             const aspen_member_decommission_options_t* options,
                                             aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
@@ -3027,7 +3055,7 @@ typedef struct aspen_daemon_options {
 ASPEN_API void aspen_daemon_options_init(aspen_daemon_options_t* options, size_t struct_size);
 
 /* Waits for work. Run the items of one instance one at a time, in order; instances are independent. An
- * empty batch means that the handle is closed. Result: aspen_op_daemon_work_list. */
+ * empty batch means that the handle is closed. No default timeout. Result: aspen_op_daemon_work_list. */
 ASPEN_API int32_t aspen_daemon_host_next(aspen_daemon_host_t* daemon_host,
                                          const aspen_daemon_options_t* options, aspen_cq_t* queue,
                                          uint64_t tag, aspen_op_t** op);
@@ -3048,14 +3076,14 @@ ASPEN_API int32_t aspen_daemon_host_emit(aspen_daemon_host_t* daemon_host, uint6
                                          const char* name, const void* data, size_t data_size,
                                          int64_t delay_ns, int64_t period_ns);
 
-/* Adds a part to a snapshot, whose answer is the last part. Wait for each part before the next. Errors:
- * LIMIT_EXCEEDED, NOT_FOUND. */
+/* Adds a part to a snapshot, whose answer is the last part. Wait for each part before the next. No
+ * default timeout. Errors: LIMIT_EXCEEDED, NOT_FOUND. */
 ASPEN_API int32_t aspen_daemon_host_write(aspen_daemon_host_t* daemon_host, uint64_t work, const void* part,
                                           size_t part_size, const aspen_daemon_options_t* options,
                                           aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
-/* Returns the next part of a streamed restore; empty at the end. Wait for each part before the next.
- * Result: aspen_op_reply. Errors: NOT_FOUND. */
+/* Returns the next part of a streamed restore; empty at the end. Wait for each part before the next. No
+ * default timeout. Result: aspen_op_reply. Errors: NOT_FOUND. */
 ASPEN_API int32_t aspen_daemon_host_read(aspen_daemon_host_t* daemon_host, uint64_t work,
                                          const aspen_daemon_options_t* options, aspen_cq_t* queue,
                                          uint64_t tag, aspen_op_t** op);
@@ -3152,8 +3180,8 @@ typedef struct aspen_migrate_options {
 ASPEN_API void aspen_migrate_options_init(aspen_migrate_options_t* options, size_t struct_size);
 
 /* Moves a running daemon to another host. After a failed migration it keeps running where it was. By
- * default it may take 10 minutes. Result: aspen_op_migration. Errors: NOT_FOUND, REMOTE_ERROR,
- * PERMISSION_DENIED. */
+ * default it may take 10 minutes. Its default timeout is its own. Result: aspen_op_migration. Errors:
+ * NOT_FOUND, REMOTE_ERROR, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_daemon_migrate(aspen_node_t* node, const char* name,
                                        const aspen_migrate_options_t* options, aspen_cq_t* queue,
                                        uint64_t tag, aspen_op_t** op);
@@ -3239,7 +3267,7 @@ ASPEN_API void aspen_daemon_verify_history_options_init(aspen_daemon_verify_hist
                                                         size_t struct_size);
 
 /* Checks signed daemons' outputs, in order of arrival, against their certificates and the ids of the
- * `networks` in which they ran. It works on any node and uses no network. Result:
+ * `networks` in which they ran. It works on any node and uses no network. No default timeout. Result:
  * aspen_op_signed_link_list. Errors: CORRUPT, LIMIT_EXCEEDED. */
 ASPEN_API int32_t aspen_daemon_verify_history(aspen_node_t* node, const char* const* networks,
                                               size_t networks_count, const aspen_bytes_t* certificates,
@@ -3386,8 +3414,8 @@ typedef struct aspen_event_log_options {
 ASPEN_API void aspen_event_log_options_init(aspen_event_log_options_t* options, size_t struct_size);
 
 /* Waits for the next records. After COMPACTED, aspen_op_revision is the oldest offset that is kept. An
- * empty batch is the end of the stream. Result: aspen_op_log_record_list. Errors: COMPACTED, CORRUPT,
- * NOT_FOUND. */
+ * empty batch is the end of the stream. No default timeout. Result: aspen_op_log_record_list. Errors:
+ * COMPACTED, CORRUPT, NOT_FOUND. */
 ASPEN_API int32_t aspen_log_reader_next(aspen_log_reader_t* log_reader,
                                         const aspen_event_log_options_t* options, aspen_cq_t* queue,
                                         uint64_t tag, aspen_op_t** op);
@@ -3743,14 +3771,14 @@ ASPEN_API int32_t aspen_daemon_exits_open(aspen_node_t* node, const char* name,
                                           const aspen_fleet_options_t* options, aspen_cq_t* queue,
                                           uint64_t tag, aspen_op_t** op);
 
-/* Waits for exits. The last one has the reason `stopped`. An empty batch is the end of the stream.
- * Result: aspen_op_daemon_exit_list. */
+/* Waits for exits. The last one has the reason `stopped`. An empty batch is the end of the stream. No
+ * default timeout. Result: aspen_op_daemon_exit_list. */
 ASPEN_API int32_t aspen_daemon_exits_next(aspen_daemon_exits_t* daemon_exits,
                                           const aspen_fleet_options_t* options, aspen_cq_t* queue,
                                           uint64_t tag, aspen_op_t** op);
 
 /* Closes this node's registrations and waits until their daemons have moved. Keep answering work
- * meanwhile. */
+ * meanwhile. No default timeout. */
 ASPEN_API int32_t aspen_daemon_hand_over(aspen_node_t* node, const aspen_fleet_options_t* options,
                                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
@@ -3775,8 +3803,8 @@ ASPEN_API int32_t aspen_host_uncordon(aspen_node_t* node, const char* id,
 ASPEN_API int32_t aspen_host_drain(aspen_node_t* node, const char* id, const aspen_fleet_options_t* options,
                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
-/* Migrates daemons of a kind, or with an empty one of all kinds, to hosts that have fewer. Result:
- * aspen_op_rebalanced. Errors: NOT_FOUND, PERMISSION_DENIED. */
+/* Migrates daemons of a kind, or with an empty one of all kinds, to hosts that have fewer. Its default
+ * timeout is its own. Result: aspen_op_rebalanced. Errors: NOT_FOUND, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_daemon_rebalance(aspen_node_t* node, const char* kind,
                                          const aspen_fleet_options_t* options, aspen_cq_t* queue,
                                          uint64_t tag, aspen_op_t** op);
@@ -3925,7 +3953,7 @@ typedef struct aspen_fold_options {
 ASPEN_API void aspen_fold_options_init(aspen_fold_options_t* options, size_t struct_size);
 
 /* Waits for work. Run the items in order, and answer the last one. The next batch comes after that. An
- * empty batch means that the handle is closed. Result: aspen_op_fold_work_list. */
+ * empty batch means that the handle is closed. No default timeout. Result: aspen_op_fold_work_list. */
 ASPEN_API int32_t aspen_fold_next(aspen_fold_t* fold, const aspen_fold_options_t* options, aspen_cq_t* queue,
                                   uint64_t tag, aspen_op_t** op);
 
@@ -3971,7 +3999,8 @@ ASPEN_API int32_t aspen_fold_watch_open(aspen_fold_t* fold, const aspen_fold_wai
                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* Returns the current state first, and then waits for one that differs from the last. An empty batch is
- * the end of the stream. Result: aspen_op_fold_state_list. Errors: REMOTE_ERROR, LIMIT_EXCEEDED. */
+ * the end of the stream. No default timeout. Result: aspen_op_fold_state_list. Errors: REMOTE_ERROR,
+ * LIMIT_EXCEEDED. */
 ASPEN_API int32_t aspen_fold_watch_next(aspen_fold_watch_t* fold_watch, const aspen_fold_options_t* options,
                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
@@ -4046,7 +4075,7 @@ ASPEN_API int32_t aspen_model_watch_snapshot(aspen_model_watch_t* model_watch,
                                              uint64_t tag, aspen_op_t** op);
 
 /* Waits for changes. An item that changed several times appears once, in its latest state. An empty batch
- * is the end of the stream. Result: aspen_op_model_item_list. */
+ * is the end of the stream. No default timeout. Result: aspen_op_model_item_list. */
 ASPEN_API int32_t aspen_model_watch_next(aspen_model_watch_t* model_watch,
                                          const aspen_fold_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                          aspen_op_t** op);
@@ -4099,7 +4128,7 @@ typedef struct aspen_group_wait_options {
 ASPEN_API void aspen_group_wait_options_init(aspen_group_wait_options_t* options, size_t struct_size);
 
 /* Waits until a condition holds, by default without a time limit. `condition`: ASPEN_GROUP_CONDITION_*.
- * Result: aspen_op_group_leader. Errors: NOT_FOUND. */
+ * No default timeout. Result: aspen_op_group_leader. Errors: NOT_FOUND. */
 ASPEN_API int32_t aspen_group_wait(aspen_node_t* node, uint64_t group, int32_t condition,
                                    const aspen_group_wait_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                    aspen_op_t** op);
@@ -4504,8 +4533,8 @@ typedef struct aspen_jobs_options {
 } aspen_jobs_options_t;
 ASPEN_API void aspen_jobs_options_init(aspen_jobs_options_t* options, size_t struct_size);
 
-/* Waits for a job to end. A failed job gives REMOTE_ERROR, and a cancelled one CANCELLED. Result:
- * aspen_op_jobs_value. Errors: REMOTE_ERROR, NOT_FOUND, PERMISSION_DENIED. */
+/* Waits for a job to end. A failed job gives REMOTE_ERROR, and a cancelled one CANCELLED. No default
+ * timeout. Result: aspen_op_jobs_value. Errors: REMOTE_ERROR, NOT_FOUND, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_jobs_result(aspen_node_t* node, const char* id, const aspen_jobs_options_t* options,
                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
@@ -4573,8 +4602,8 @@ typedef struct aspen_jobs_purge_options {
 ASPEN_API void aspen_jobs_purge_options_init(aspen_jobs_purge_options_t* options, size_t struct_size);
 
 /* Deletes a kind's finished jobs with their logs, and unpins their results' blobs. It takes several
- * writes, and by default up to 10 minutes; repeat it after a timeout. Result: aspen_op_jobs_count.
- * Errors: PERMISSION_DENIED, UNSUPPORTED. */
+ * writes, and by default up to 10 minutes; repeat it after a timeout. Its default timeout is its own.
+ * Result: aspen_op_jobs_count. Errors: PERMISSION_DENIED, UNSUPPORTED. */
 ASPEN_API int32_t aspen_jobs_purge(aspen_node_t* node, const char* kind,
                                    const aspen_jobs_purge_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                    aspen_op_t** op);
@@ -4732,7 +4761,7 @@ ASPEN_API int32_t aspen_jobs_work(aspen_node_t* node, const char* kind,
                                   aspen_op_t** op);
 
 /* Waits for requests, also through outages. Once closed, waits until all answers are recorded. An empty
- * batch means that the handle is closed. Result: aspen_op_jobs_request_list. */
+ * batch means that the handle is closed. No default timeout. Result: aspen_op_jobs_request_list. */
 ASPEN_API int32_t aspen_jobs_worker_next(aspen_jobs_worker_t* jobs_worker,
                                          const aspen_jobs_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                          aspen_op_t** op);
@@ -4774,7 +4803,8 @@ ASPEN_API void aspen_jobs_drain_options_init(aspen_jobs_drain_options_t* options
 /* Closes the worker, and waits up to `grace_ns` for the answers of its attempts. Then it hands the
  * remaining jobs back, without counting their attempts, asks those attempts to stop, and completes with
  * their number. It may be called again with a shorter grace period. UNAVAILABLE means that the cluster
- * has not recorded the attempts' ends within 5 s. Result: aspen_op_jobs_count. Errors: UNAVAILABLE. */
+ * has not recorded the attempts' ends within 5 s. No default timeout. Result: aspen_op_jobs_count.
+ * Errors: UNAVAILABLE. */
 ASPEN_API int32_t aspen_jobs_worker_drain(aspen_jobs_worker_t* jobs_worker, int64_t grace_ns,
                                           const aspen_jobs_drain_options_t* options, aspen_cq_t* queue,
                                           uint64_t tag, aspen_op_t** op);
@@ -4786,33 +4816,34 @@ ASPEN_API int32_t aspen_jobs_worker_progress(aspen_jobs_worker_t* jobs_worker, u
 /* Appends lines to the job's log. Does not wait, and ignores a request that has ended. */
 ASPEN_API int32_t aspen_jobs_worker_log(aspen_jobs_worker_t* jobs_worker, uint64_t token, const char* text);
 
-/* Begins a workflow's step. A compensable one must be compensated if the workflow fails. Result:
- * aspen_op_jobs_step. */
+/* Begins a workflow's step. A compensable one must be compensated if the workflow fails. No default
+ * timeout. Result: aspen_op_jobs_step. */
 ASPEN_API int32_t aspen_jobs_worker_step(aspen_jobs_worker_t* jobs_worker, uint64_t token, const char* name,
                                          uint8_t compensable, const aspen_jobs_options_t* options,
                                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* Begins the compensation of the step `key` as a step. aspen_jobs_worker_unwind also chooses and records
- * it. Result: aspen_op_jobs_step. */
+ * it. No default timeout. Result: aspen_op_jobs_step. */
 ASPEN_API int32_t aspen_jobs_worker_compensate(aspen_jobs_worker_t* jobs_worker, uint64_t token,
                                                const char* key, const aspen_jobs_options_t* options,
                                                aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
-/* Records a step that has run. Completes when that is durable. Errors: FENCED, LIMIT_EXCEEDED. */
+/* Records a step that has run. Completes when that is durable. No default timeout. Errors: FENCED,
+ * LIMIT_EXCEEDED. */
 ASPEN_API int32_t aspen_jobs_worker_record(aspen_jobs_worker_t* jobs_worker, uint64_t token, const char* key,
                                            const void* value, size_t value_size, uint8_t json,
                                            const aspen_jobs_options_t* options, aspen_cq_t* queue,
                                            uint64_t tag, aspen_op_t** op);
 
-/* A step that ends the attempt, and starts another after the duration. There it is `recorded`. Result:
- * aspen_op_jobs_step. */
+/* A step that ends the attempt, and starts another after the duration. There it is `recorded`. No default
+ * timeout. Result: aspen_op_jobs_step. */
 ASPEN_API int32_t aspen_jobs_worker_sleep(aspen_jobs_worker_t* jobs_worker, uint64_t token,
                                           int64_t duration_ns, const aspen_jobs_options_t* options,
                                           aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* A step whose value is the next signal `name`. Without one it ends the attempt, like a sleep. It gives
- * DEADLINE_EXCEEDED, also in replays, if none arrives within `duration_ns`; 0: no limit. Result:
- * aspen_op_jobs_step. Errors: LIMIT_EXCEEDED, UNSUPPORTED. */
+ * DEADLINE_EXCEEDED, also in replays, if none arrives within `duration_ns`; 0: no limit. No default
+ * timeout. Result: aspen_op_jobs_step. Errors: LIMIT_EXCEEDED, UNSUPPORTED. */
 ASPEN_API int32_t aspen_jobs_worker_wait(aspen_jobs_worker_t* jobs_worker, uint64_t token, const char* name,
                                          int64_t duration_ns, const aspen_jobs_options_t* options,
                                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
@@ -4831,36 +4862,37 @@ typedef struct aspen_jobs_child_options {
 ASPEN_API void aspen_jobs_child_options_init(aspen_jobs_child_options_t* options, size_t struct_size);
 
 /* A step that submits a child job once, and whose value is the child's id. A child that has not ended
- * when the workflow ends is cancelled. Result: aspen_op_jobs_step. Errors: LIMIT_EXCEEDED,
- * PERMISSION_DENIED, UNSUPPORTED. */
+ * when the workflow ends is cancelled. No default timeout. Result: aspen_op_jobs_step. Errors:
+ * LIMIT_EXCEEDED, PERMISSION_DENIED, UNSUPPORTED. */
 ASPEN_API int32_t aspen_jobs_worker_start(aspen_jobs_worker_t* jobs_worker, uint64_t token, const char* kind,
                                           const void* payload, size_t payload_size, uint8_t json,
                                           const aspen_jobs_child_options_t* options, aspen_cq_t* queue,
                                           uint64_t tag, aspen_op_t** op);
 
 /* A step whose value is the result of the child `id`. Until then it ends the attempt, like a sleep. A
- * child that failed or was cancelled gives REMOTE_ERROR. Result: aspen_op_jobs_step. Errors:
- * REMOTE_ERROR, NOT_FOUND, LIMIT_EXCEEDED. */
+ * child that failed or was cancelled gives REMOTE_ERROR. No default timeout. Result: aspen_op_jobs_step.
+ * Errors: REMOTE_ERROR, NOT_FOUND, LIMIT_EXCEEDED. */
 ASPEN_API int32_t aspen_jobs_worker_join(aspen_jobs_worker_t* jobs_worker, uint64_t token, const char* id,
                                          const aspen_jobs_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                          aspen_op_t** op);
 
 /* Sets `recorded` if the run takes the new side of the change `name`: unless it passed this point before.
- * Result: aspen_op_jobs_step. */
+ * No default timeout. Result: aspen_op_jobs_step. */
 ASPEN_API int32_t aspen_jobs_worker_version(aspen_jobs_worker_t* jobs_worker, uint64_t token,
                                             const char* name, const aspen_jobs_options_t* options,
                                             aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* Ends the attempt, and starts the workflow again under its id with this payload and no steps. Its
- * children and unreceived signals stay. Result: aspen_op_jobs_step. Errors: LIMIT_EXCEEDED, UNSUPPORTED. */
+ * children and unreceived signals stay. No default timeout. Result: aspen_op_jobs_step. Errors:
+ * LIMIT_EXCEEDED, UNSUPPORTED. */
 ASPEN_API int32_t aspen_jobs_worker_continue_as_new(aspen_jobs_worker_t* jobs_worker, uint64_t token,
                                                     const void* payload, size_t payload_size, uint8_t json,
                                                     const aspen_jobs_options_t* options, aspen_cq_t* queue,
                                                     uint64_t tag, aspen_op_t** op);
 
 /* Like aspen_jobs_result, for an attempt that waits. It gives LIMIT_EXCEEDED if only this worker can run
- * the job, and all its attempts wait for jobs of its kind. Result: aspen_op_jobs_value. Errors:
- * REMOTE_ERROR, NOT_FOUND, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ * the job, and all its attempts wait for jobs of its kind. No default timeout. Result:
+ * aspen_op_jobs_value. Errors: REMOTE_ERROR, NOT_FOUND, LIMIT_EXCEEDED, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_jobs_worker_result(aspen_jobs_worker_t* jobs_worker, uint64_t token, const char* id,
                                            const aspen_jobs_options_t* options, aspen_cq_t* queue,
                                            uint64_t tag, aspen_op_t** op);
@@ -4879,7 +4911,7 @@ ASPEN_API void aspen_jobs_unwind_options_init(aspen_jobs_unwind_options_t* optio
 /* Asks for the next compensation. Call it with an empty `compensated` when the workflow's function has
  * ended in any way, and again with the key of each compensation that succeeds, which records it. If one
  * fails, fail the attempt. After the last one the engine answers a compensating attempt itself, so the
- * function's outcome is ignored. Result: aspen_op_jobs_compensation. Errors: FENCED. */
+ * function's outcome is ignored. No default timeout. Result: aspen_op_jobs_compensation. Errors: FENCED. */
 ASPEN_API int32_t aspen_jobs_worker_unwind(aspen_jobs_worker_t* jobs_worker, uint64_t token,
                                            const char* compensated,
                                            const aspen_jobs_unwind_options_t* options, aspen_cq_t* queue,
@@ -4932,7 +4964,7 @@ ASPEN_API int32_t aspen_jobs_worker_end(aspen_jobs_worker_t* jobs_worker, uint64
 /* Says that all branches of a workflow are blocked, and waits for what to do. Only the last action can be
  * an outcome, `compensate` or `leave`. Perform the actions, let the function run until it is blocked, and
  * call it again. The list is empty if the function has gone on meanwhile. One call at a time per attempt.
- * Result: aspen_op_jobs_action_list. */
+ * No default timeout. Result: aspen_op_jobs_action_list. */
 ASPEN_API int32_t aspen_jobs_worker_turn(aspen_jobs_worker_t* jobs_worker, uint64_t token,
                                          const aspen_jobs_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                          aspen_op_t** op);
@@ -5019,8 +5051,8 @@ typedef struct aspen_lock_options {
 } aspen_lock_options_t;
 ASPEN_API void aspen_lock_options_init(aspen_lock_options_t* options, size_t struct_size);
 
-/* Acquires all of the named locks, or none. Locks are not reentrant. Result: aspen_op_take_held. Errors:
- * IN_USE, FENCED, WRONG_KIND, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+/* Acquires all of the named locks, or none. Locks are not reentrant. No default timeout. Result:
+ * aspen_op_take_held. Errors: IN_USE, FENCED, WRONG_KIND, LIMIT_EXCEEDED, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_lock_acquire(aspen_node_t* node, const char* const* names, size_t names_count,
                                      const aspen_lock_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                      aspen_op_t** op);
@@ -5033,15 +5065,15 @@ typedef struct aspen_acquire_options {
 } aspen_acquire_options_t;
 ASPEN_API void aspen_acquire_options_init(aspen_acquire_options_t* options, size_t struct_size);
 
-/* Acquires `count` of a semaphore's `permits`. Result: aspen_op_take_held. Errors: IN_USE, FENCED,
- * WRONG_KIND, PERMISSION_DENIED. */
+/* Acquires `count` of a semaphore's `permits`. No default timeout. Result: aspen_op_take_held. Errors:
+ * IN_USE, FENCED, WRONG_KIND, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_semaphore_acquire(aspen_node_t* node, const char* name, uint32_t permits,
                                           uint32_t count, const aspen_acquire_options_t* options,
                                           aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* Waits to become the leader, and publishes `value`. Release the result to resign. `value`: at most
- * ASPEN_LIMIT_CANDIDATE_BYTES. Result: aspen_op_take_held. Errors: IN_USE, FENCED, WRONG_KIND,
- * LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ * ASPEN_LIMIT_CANDIDATE_BYTES. No default timeout. Result: aspen_op_take_held. Errors: IN_USE, FENCED,
+ * WRONG_KIND, LIMIT_EXCEEDED, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_election_campaign(aspen_node_t* node, const char* name, const void* value,
                                           size_t value_size, const aspen_acquire_options_t* options,
                                           aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
@@ -5056,7 +5088,7 @@ ASPEN_API void aspen_coord_options_init(aspen_coord_options_t* options, size_t s
 ASPEN_API int32_t aspen_held_info(aspen_held_t* held, const aspen_coord_options_t* options, aspen_cq_t* queue,
                                   uint64_t tag, aspen_op_t** op);
 
-/* Waits until it is lost or released. Result: aspen_op_held_state. */
+/* Waits until it is lost or released. No default timeout. Result: aspen_op_held_state. */
 ASPEN_API int32_t aspen_held_wait_lost(aspen_held_t* held, const aspen_coord_options_t* options,
                                        aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
@@ -5083,7 +5115,7 @@ ASPEN_API int32_t aspen_election_observe(aspen_node_t* node, const char* name,
                                          uint64_t tag, aspen_op_t** op);
 
 /* Delivers the current leader, if there is one, and then each new one. A slow reader skips older ones. An
- * empty batch is the end of the stream. Result: aspen_op_leader_list. */
+ * empty batch is the end of the stream. No default timeout. Result: aspen_op_leader_list. */
 ASPEN_API int32_t aspen_leader_watch_next(aspen_leader_watch_t* leader_watch,
                                           const aspen_coord_options_t* options, aspen_cq_t* queue,
                                           uint64_t tag, aspen_op_t** op);
@@ -5101,7 +5133,7 @@ ASPEN_API int32_t aspen_barrier_join(aspen_node_t* node, const char* name, uint3
                                      aspen_op_t** op);
 
 /* Waits until all parties wait. A party that dies or stops waiting breaks the round; the next wait starts
- * a new one. Result: aspen_op_barrier_round. Errors: BARRIER_BROKEN. */
+ * a new one. No default timeout. Result: aspen_op_barrier_round. Errors: BARRIER_BROKEN. */
 ASPEN_API int32_t aspen_barrier_wait(aspen_barrier_t* barrier, const aspen_coord_options_t* options,
                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
@@ -5215,7 +5247,7 @@ ASPEN_API int32_t aspen_mesh_watch_open(aspen_node_t* node, const aspen_mesh_opt
                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* Waits for peers that changed. A reader that is behind gets only the latest state of each. An empty
- * batch is the end of the stream. Result: aspen_op_peer_list. */
+ * batch is the end of the stream. No default timeout. Result: aspen_op_peer_list. */
 ASPEN_API int32_t aspen_mesh_watch_next(aspen_mesh_watch_t* mesh_watch, const aspen_mesh_options_t* options,
                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
@@ -5225,7 +5257,7 @@ ASPEN_API int32_t aspen_connection_watch_open(aspen_node_t* node, const aspen_me
                                               aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* Waits for events. They alternate, starting with a loss, which may have begun before the watch. An empty
- * batch is the end of the stream. Result: aspen_op_connection_event_list. */
+ * batch is the end of the stream. No default timeout. Result: aspen_op_connection_event_list. */
 ASPEN_API int32_t aspen_connection_watch_next(aspen_connection_watch_t* connection_watch,
                                               const aspen_mesh_options_t* options, aspen_cq_t* queue,
                                               uint64_t tag, aspen_op_t** op);
@@ -5400,7 +5432,7 @@ typedef struct aspen_rate_limiter_options {
 ASPEN_API void aspen_rate_limiter_options_init(aspen_rate_limiter_options_t* options, size_t struct_size);
 
 /* Waits for `count` tokens of a bucket that gains one every `interval_ns`. Fails at once if they would be
- * too late. Errors: WRONG_KIND, PERMISSION_DENIED. */
+ * too late. No default timeout. Errors: WRONG_KIND, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_rate_limiter_acquire(aspen_node_t* node, const char* name, int64_t interval_ns,
                                              uint32_t count, const aspen_rate_limiter_options_t* options,
                                              aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
@@ -5561,8 +5593,8 @@ ASPEN_API int32_t aspen_plugin_call_stream(aspen_node_t* node, const char* targe
                                            uint64_t tag, aspen_op_t** op);
 
 /* Waits for parts of the reply. A failure of the method is reported after the parts sent before it. An
- * empty batch is the end of the stream. Result: aspen_op_plugin_body_list. Errors: BAD_REQUEST,
- * REMOTE_ERROR. */
+ * empty batch is the end of the stream. No default timeout. Result: aspen_op_plugin_body_list. Errors:
+ * BAD_REQUEST, REMOTE_ERROR. */
 ASPEN_API int32_t aspen_plugin_stream_next(aspen_plugin_stream_t* plugin_stream,
                                            const aspen_plugin_options_t* options, aspen_cq_t* queue,
                                            uint64_t tag, aspen_op_t** op);
@@ -5675,8 +5707,9 @@ typedef struct aspen_queue_take_options {
 } aspen_queue_take_options_t;
 ASPEN_API void aspen_queue_take_options_init(aspen_queue_take_options_t* options, size_t struct_size);
 
-/* Waits for at least one item. The node holds each until its ack or nack, or until the node ends. Result:
- * aspen_op_queue_item_list. Errors: LIMIT_EXCEEDED, WRONG_KIND, PERMISSION_DENIED. */
+/* Waits for at least one item. The node holds each until its ack or nack, or until the node ends. No
+ * default timeout. Result: aspen_op_queue_item_list. Errors: LIMIT_EXCEEDED, WRONG_KIND,
+ * PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_queue_take(aspen_node_t* node, const char* name,
                                    const aspen_queue_take_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                    aspen_op_t** op);
@@ -5766,7 +5799,8 @@ ASPEN_API int32_t aspen_queue_work(aspen_node_t* node, const char* name,
                                    aspen_op_t** op);
 
 /* Waits for a free slot and for items, also through outages. Once closed, waits until all items are
- * answered. An empty batch means that the handle is closed. Result: aspen_op_queue_item_list. */
+ * answered. An empty batch means that the handle is closed. No default timeout. Result:
+ * aspen_op_queue_item_list. */
 ASPEN_API int32_t aspen_worker_next(aspen_worker_t* worker, const aspen_queue_options_t* options,
                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
@@ -5778,8 +5812,8 @@ typedef struct aspen_worker_drain_options {
 ASPEN_API void aspen_worker_drain_options_init(aspen_worker_drain_options_t* options, size_t struct_size);
 
 /* Closes the worker and waits for its items to be answered. Returns the rest to the queue with no attempt
- * used, also if it is cancelled, and reports their number. Closing the node returns them too. Result:
- * aspen_op_queue_change. */
+ * used, also if it is cancelled, and reports their number. Closing the node returns them too. No default
+ * timeout. Result: aspen_op_queue_change. */
 ASPEN_API int32_t aspen_worker_drain(aspen_worker_t* worker, const aspen_worker_drain_options_t* options,
                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
@@ -5884,8 +5918,8 @@ ASPEN_API int32_t aspen_registry_watch_prefix(aspen_node_t* node, const char* pr
                                               const aspen_registry_options_t* options, aspen_cq_t* queue,
                                               uint64_t tag, aspen_op_t** op);
 
-/* Waits for endpoints that were added, changed or removed. An empty batch is the end of the stream.
- * Result: aspen_op_endpoint_list. Errors: COMPACTED. */
+/* Waits for endpoints that were added, changed or removed. An empty batch is the end of the stream. No
+ * default timeout. Result: aspen_op_endpoint_list. Errors: COMPACTED. */
 ASPEN_API int32_t aspen_registry_watch_next(aspen_registry_watch_t* registry_watch,
                                             const aspen_registry_options_t* options, aspen_cq_t* queue,
                                             uint64_t tag, aspen_op_t** op);
@@ -6021,15 +6055,15 @@ typedef struct aspen_restore_options {
 ASPEN_API void aspen_restore_options_init(aspen_restore_options_t* options, size_t struct_size);
 
 /* Makes a named store from a backup, with its logs and the blobs that it pins or names by their digests.
- * Result: aspen_op_restored. Errors: ALREADY_EXISTS, NOT_FOUND, CORRUPT, UNAVAILABLE, PERMISSION_DENIED,
- * UNSUPPORTED. */
+ * No default timeout. Result: aspen_op_restored. Errors: ALREADY_EXISTS, NOT_FOUND, CORRUPT, UNAVAILABLE,
+ * PERMISSION_DENIED, UNSUPPORTED. */
 ASPEN_API int32_t aspen_store_restore(aspen_node_t* node, const char* name, const char* backup,
                                       const aspen_restore_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                       aspen_op_t** op);
 
 /* Makes a log from a backup, with its cursors, the checkpoints of its folds and the blobs that it names
- * by their digests. Result: aspen_op_restored. Errors: ALREADY_EXISTS, NOT_FOUND, CORRUPT, UNAVAILABLE,
- * PERMISSION_DENIED, UNSUPPORTED. */
+ * by their digests. No default timeout. Result: aspen_op_restored. Errors: ALREADY_EXISTS, NOT_FOUND,
+ * CORRUPT, UNAVAILABLE, PERMISSION_DENIED, UNSUPPORTED. */
 ASPEN_API int32_t aspen_event_log_restore(aspen_node_t* node, const char* name, const char* backup,
                                           const aspen_restore_options_t* options, aspen_cq_t* queue,
                                           uint64_t tag, aspen_op_t** op);
@@ -6098,8 +6132,8 @@ ASPEN_API int32_t aspen_belongings(aspen_node_t* node, const char* target,
                                    const aspen_revocation_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                    aspen_op_t** op);
 
-/* Waits until this node is revoked or a client's ticket expires, and then fails with the reason. Errors:
- * PERMISSION_DENIED, GRANT_EXPIRED. */
+/* Waits until this node is revoked or a client's ticket expires, and then fails with the reason. No
+ * default timeout. Errors: PERMISSION_DENIED, GRANT_EXPIRED. */
 ASPEN_API int32_t aspen_wait_revoked(aspen_node_t* node, const aspen_revocation_options_t* options,
                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
@@ -6300,25 +6334,25 @@ ASPEN_API void aspen_rpc_options_init(aspen_rpc_options_t* options, size_t struc
 
 /* Sends one part of the request, and waits while the handler is behind. After a timeout the part stays
  * queued. An invalid part fails the call. Once the call has ended the result is its error, or CANCELLED
- * if it was answered. `encoding`: ASPEN_ENCODING_*. Errors: LIMIT_EXCEEDED. */
+ * if it was answered. `encoding`: ASPEN_ENCODING_*. No default timeout. Errors: LIMIT_EXCEEDED. */
 ASPEN_API int32_t aspen_rpc_stream_send(aspen_rpc_stream_t* rpc_stream, const void* part, size_t part_size,
                                         int32_t encoding, const aspen_rpc_options_t* options,
                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
-/* Ends the request after the parts sent so far. */
+/* Ends the request after the parts sent so far. No default timeout. */
 ASPEN_API int32_t aspen_rpc_stream_finish(aspen_rpc_stream_t* rpc_stream, const aspen_rpc_options_t* options,
                                           aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* Waits for parts of the reply. A failure of the call is reported after the parts sent before it. Once
  * another thread has closed the stream, it completes with CANCELLED. An empty batch is the end of the
- * stream. Result: aspen_op_rpc_body_list. Errors: REMOTE_ERROR, CONNECTION_LOST. */
+ * stream. No default timeout. Result: aspen_op_rpc_body_list. Errors: REMOTE_ERROR, CONNECTION_LOST. */
 ASPEN_API int32_t aspen_rpc_stream_next(aspen_rpc_stream_t* rpc_stream, const aspen_rpc_options_t* options,
                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* Waits for the reply's headers, its first part or its end, and returns the metadata so far. It takes no
  * part, and may run beside `aspen_rpc_stream_next`. If the call fails first, it has the call's error.
- * `until_end`: 1: waits only for the end, which brings the trailers. Result: aspen_op_rpc_response.
- * Errors: REMOTE_ERROR, CONNECTION_LOST. */
+ * `until_end`: 1: waits only for the end, which brings the trailers. No default timeout. Result:
+ * aspen_op_rpc_response. Errors: REMOTE_ERROR, CONNECTION_LOST. */
 ASPEN_API int32_t aspen_rpc_stream_metadata(aspen_rpc_stream_t* rpc_stream, uint8_t until_end,
                                             const aspen_rpc_options_t* options, aspen_cq_t* queue,
                                             uint64_t tag, aspen_op_t** op);
@@ -6354,13 +6388,14 @@ ASPEN_API int32_t aspen_rpc_serve(aspen_node_t* node, const char* name, const ch
                                   aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* Waits for requests. They may be answered in any order, from any thread. A closed service reports
- * cancellations until its calls have ended. An empty batch means that the handle is closed. Result:
- * aspen_op_rpc_request_list. */
+ * cancellations until its calls have ended. An empty batch means that the handle is closed. No default
+ * timeout. Result: aspen_op_rpc_request_list. */
 ASPEN_API int32_t aspen_service_next(aspen_service_t* service, const aspen_rpc_options_t* options,
                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* Waits for parts of a streamed request; an empty batch is its end. Completes with CANCELLED once the
- * call has ended, so a request that was cut short never looks complete. Result: aspen_op_rpc_body_list. */
+ * call has ended, so a request that was cut short never looks complete. No default timeout. Result:
+ * aspen_op_rpc_body_list. */
 ASPEN_API int32_t aspen_service_receive(aspen_service_t* service, uint64_t call,
                                         const aspen_rpc_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                         aspen_op_t** op);
@@ -6378,7 +6413,7 @@ ASPEN_API int32_t aspen_service_caller_ticket(aspen_service_t* service, uint64_t
                                               uint64_t tag, aspen_op_t** op);
 
 /* Sends one part of a streamed reply. Completes when the caller has credit for more, or with CANCELLED
- * once the call has ended. `encoding`: ASPEN_ENCODING_*. Errors: LIMIT_EXCEEDED. */
+ * once the call has ended. `encoding`: ASPEN_ENCODING_*. No default timeout. Errors: LIMIT_EXCEEDED. */
 ASPEN_API int32_t aspen_service_send(aspen_service_t* service, uint64_t call, const void* part,
                                      size_t part_size, int32_t encoding, const aspen_rpc_options_t* options,
                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
@@ -6428,18 +6463,18 @@ ASPEN_API int32_t aspen_service_reject(aspen_service_t* service, uint64_t call, 
                                        uint8_t started);
 
 /* Closes the service, and waits until its running calls have ended or its grace period is over. A timeout
- * lengthens the default grace period. */
+ * lengthens the default grace period. No default timeout. */
 ASPEN_API int32_t aspen_service_drain(aspen_service_t* service, const aspen_rpc_options_t* options,
                                       aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* Like `aspen_service_drain`, with a grace period that counts from now and replaces an earlier one. 0
- * leaves it unchanged. Errors: LIMIT_EXCEEDED. */
+ * leaves it unchanged. No default timeout. Errors: LIMIT_EXCEEDED. */
 ASPEN_API int32_t aspen_service_drain_within(aspen_service_t* service, int64_t grace_ns,
                                              const aspen_rpc_options_t* options, aspen_cq_t* queue,
                                              uint64_t tag, aspen_op_t** op);
 
 /* Closes all services of this node and waits for the running calls of other nodes, with a default grace
- * period of 2 s. Call it before `aspen_node_close`. */
+ * period of 2 s. `aspen_node_close` does so too, if there are such calls. No default timeout. */
 ASPEN_API int32_t aspen_rpc_drain(aspen_node_t* node, const aspen_rpc_options_t* options, aspen_cq_t* queue,
                                   uint64_t tag, aspen_op_t** op);
 
@@ -6528,7 +6563,7 @@ typedef struct aspen_scope_finish_options {
 ASPEN_API void aspen_scope_finish_options_init(aspen_scope_finish_options_t* options, size_t struct_size);
 
 /* Ends its inner scopes, cancels its jobs and waits for their handlers, and then stops its daemons and
- * groups. */
+ * groups. No default timeout. */
 ASPEN_API int32_t aspen_scope_finish(aspen_scope_t* scope, const aspen_scope_finish_options_t* options,
                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
@@ -6736,8 +6771,9 @@ typedef struct aspen_wasm_run_options {
 } aspen_wasm_run_options_t;
 ASPEN_API void aspen_wasm_run_options_init(aspen_wasm_run_options_t* options, size_t struct_size);
 
-/* Runs a module once, as a job of the pool. A guest that fails is REMOTE_ERROR, with the cause. Result:
- * aspen_op_wasm_result. Errors: NOT_FOUND, REMOTE_ERROR, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+/* Runs a module once, as a job of the pool. A guest that fails is REMOTE_ERROR, with the cause. No
+ * default timeout. Result: aspen_op_wasm_result. Errors: NOT_FOUND, REMOTE_ERROR, LIMIT_EXCEEDED,
+ * PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_wasm_run(aspen_node_t* node, const void* code, size_t code_size, const void* input,
                                  size_t input_size, const aspen_wasm_run_options_t* options,
                                  aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);

@@ -43,7 +43,7 @@ struct PluginRequest : aspen_plugin_request_t {
 class PluginLibrary final : public plugin::Library {
  public:
   PluginLibrary(NodeHandle& handle, std::string name, plugin::LoadOptions options)
-      : node_{std::shared_ptr<NodeHandle>(&handle, [](NodeHandle*) {}), true},
+      : node_(std::shared_ptr<NodeHandle>(&handle, aspen_node::Borrowed())),
         name_(std::move(name)),
         options_(std::move(options)) {}
 

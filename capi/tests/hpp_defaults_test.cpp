@@ -83,6 +83,34 @@ TEST_F(Defaults, AnExplicitStrictWins) {
   EXPECT_FALSE(runs_strictly(newer, "stated", {.lenient = true}));
 }
 
+TEST_F(Defaults, AServerKeepsItsNode) {
+  const auto answers_alone = [this](const std::string& release) {
+    std::optional<aspen::Node> node = open(release);
+    const aspen::Server server = node->serve("echo", {{"say", [](const std::string& text) { return text; }}});
+    const aspen::Subscription subscription = node->channel_subscribe("news").get();
+    node.reset();
+    return subscription.next({.timeout = 1ms}).result().error().code == aspen::Code::kDeadlineExceeded;
+  };
+  EXPECT_TRUE(answers_alone("0.5"));
+  EXPECT_FALSE(answers_alone("0.4"));
+}
+
+TEST_F(Defaults, TheLargestTimeoutOfAnyUnitWaits) {
+  const aspen::Node node = open("0.4");
+  EXPECT_TRUE(node.kv_put("key", "value").wait_for(std::chrono::hours::max()));
+}
+
+TEST(Loop, AnotherThreadEndsItsWait) {
+  aspen::Loop& loop = aspen::Loop::current();
+  std::atomic<bool> woken = false;
+  const std::jthread other([&] {
+    woken = true;
+    loop.wake();
+  });
+  loop.poll(std::chrono::seconds::max());
+  EXPECT_TRUE(woken);
+}
+
 static_assert(std::is_same_v<decltype(aspen::JobsWorkOptions::strict), bool>, "as in earlier releases");
 
 TEST(Options, PlainOptionsKeepTheirTimeoutInEveryOperation) {

@@ -17,6 +17,8 @@
 #include "core/base/loss_output.h"
 #include "core/base/printable.h"
 
+extern "C" [[gnu::weak, gnu::visibility("default")]] void napi_get_version();
+
 namespace aspen {
 namespace {
 
@@ -59,8 +61,9 @@ bool write_to_stderr(std::string_view line) {
   return ::write(STDERR_FILENO, text.data(), text.size()) > 0;
 }
 
-// A host that has closed it may have opened a file under its number.
-const bool kHasStderr = ::fcntl(STDERR_FILENO, F_GETFD) == 0;
+// A host that has closed it may have opened a file under its number, which is then close-on-exec. Node.js
+// marks the real one so, but never starts without it.
+const bool kHasStderr = ::fcntl(STDERR_FILENO, F_GETFD) == 0 || &napi_get_version != nullptr;
 
 }  // namespace
 

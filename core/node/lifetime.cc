@@ -40,11 +40,12 @@ Result<std::unique_ptr<Lifetime::Tie>> Lifetime::tie(std::function<void()> cance
   const bool expired = clock_.now() >= deadline_;
   const std::lock_guard lock(mutex_);
   if (expired || ended_) {
-    return std::unexpected(
-        Error(expired ? Code::DEADLINE_EXCEEDED : Code::CANCELLED, Applied::NO,
-              fmt::format("the operation was not started: the call that this handler serves has "
-                          "{}; use detached() for work that must outlive it",
-                          expired ? "timed out" : "ended")));
+    return std::unexpected(Error(
+        expired ? Code::DEADLINE_EXCEEDED : Code::CANCELLED, Applied::NO,
+        fmt::format(
+            "the operation was not started: the call that this handler serves has "
+            "{}; use detached() for work that must outlive it, or in C aspen_set_origin without a lifetime",
+            expired ? "timed out" : "ended")));
   }
   auto made = std::make_unique<Tie>();
   made->lifetime = shared_from_this();

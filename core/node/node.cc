@@ -45,7 +45,7 @@ BytesView key_of(const kv::Transaction& transaction) {
 }
 
 template <typename F>
-constexpr bool kMayWaitForEver = std::is_same_v<F, NextBody> || std::is_same_v<F, KeepBody>;
+constexpr bool kMayWaitForEver = std::is_same_v<F, KeepBody>;
 
 }  // namespace
 
@@ -99,7 +99,6 @@ template <typename T, typename F>
 Node::OperationId Node::submit(const char* name, DurationNs timeout, Done<T> done, F body, bool essential) {
   std::unique_ptr<Operation> operation(new TypedOperation<T, F>(std::move(body), std::move(done)));
   operation->essential = essential;
-  operation->reads_items = std::is_same_v<F, NextBody>;
   return enqueue(name, timeout, kMayWaitForEver<F>, std::move(operation));
 }
 
@@ -109,7 +108,6 @@ Node::OperationId Node::submit_on(const ObjectLabel& key, const char* name, Dura
   std::unique_ptr<Operation> operation(new TypedOperation<T, F>(std::move(body), std::move(done)));
   operation->about.object = key;
   operation->about.on_key = true;
-  operation->reads_items = std::is_same_v<F, NextBody>;
   return enqueue(name, timeout, kMayWaitForEver<F>, std::move(operation));
 }
 
@@ -321,8 +319,15 @@ Node::OperationId Node::open_watch(kv::WatchRequest request, size_t window_bytes
 }
 
 Node::OperationId Node::next(uint64_t watch, Done<WatchBatch> done, BytesView first_key) {
-  const ObjectLabel label(first_key);
-  return submit_on<WatchBatch>(label, "watch", 0, std::move(done), NextBody{watch});
+  return enqueue("watch", 0, /*waits=*/true, watch_read(watch, std::move(done), first_key));
+}
+
+std::unique_ptr<Operation> Node::watch_read(uint64_t watch, Done<WatchBatch> done, BytesView first_key) {
+  auto operation = std::make_unique<TypedOperation<WatchBatch, NextBody>>(NextBody{watch}, std::move(done));
+  operation->about.object = ObjectLabel(first_key);
+  operation->about.on_key = true;
+  operation->reads_items = true;
+  return operation;
 }
 
 void Node::close_watch(uint64_t watch) {

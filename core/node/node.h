@@ -110,6 +110,8 @@ class Node {
   OperationId open_watch(kv::WatchRequest request, size_t window_bytes, DurationNs timeout,
                          Done<OpenWatches::Opened> done);
   OperationId next(uint64_t watch, Done<WatchBatch> done, BytesView first_key = {});
+  // The operation of next(), for enqueue().
+  static std::unique_ptr<Operation> watch_read(uint64_t watch, Done<WatchBatch> done, BytesView first_key);
   void close_watch(uint64_t watch);
   OperationId open_directory(DirectoryRequest request, DurationNs timeout, Done<Directory> done);
   OperationId list_directory(DirectoryListRequest request, DurationNs timeout, Done<DirectoryList> done);

@@ -85,6 +85,10 @@ def enum(doc: str, prefix: str, values: list[Constant]) -> Iterator[str]:
 
 def operation(op: Operation) -> str:
     doc = [op.doc, *(f"`{arg.name}`: {note(arg)}." for arg in op.args if note(arg))]
+    if op.waits or op.blocks:
+        doc.append("No default timeout.")
+    elif op.default_timeout:
+        doc.append("Its default timeout is its own.")
     if op.result:
         doc.append(f"Result: {reader_name(op.result)}.")
     if op.errors:

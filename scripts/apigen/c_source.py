@@ -40,7 +40,8 @@ def operation(module: Module, op: Operation) -> Iterator[str]:
         yield f"return in.post({method}, std::tuple{{{commas('in.handle_id()', *inputs)}}});\n}}"
         return
     inputs += copy_options(op.options, op.option_fields) if op.option_fields else []
-    traits = [f'.name = "{op.name}"'] + [".waits = true"] * op.waits + [".read_only = true"] * op.read_only
+    traits = [f'.name = "{op.name}"'] + [".waits = true"] * op.waits
+    traits += [".inbound = true"] * (op.shape == "inbound") + [".read_only = true"] * op.read_only
     traits += [".blocks = true"] * op.blocks + [".uncounted = true"] * op.uncounted
     traits += [".essential = true"] * op.essential
     traits += [f".default_timeout = {op.default_timeout}"] * bool(op.default_timeout)
@@ -56,6 +57,8 @@ def operation(module: Module, op: Operation) -> Iterator[str]:
         yield f"if (capi::{op.shortcut}({given})) return ASPEN_OK;"
     yield f"capi::ModuleCall in({{{commas(*traits)}}}, {op.on}, queue, tag, op);"
     yield f"{'const auto given = ' if op.option_fields else ''}in.options(options);"
+    if op.finite:
+        yield f"in.set_finite({op.finite});"
     if op.about and op.args[0].type == "text_list":
         inputs[0] = f"in.about_all({inputs[0]})"
     elif op.about:

@@ -162,7 +162,8 @@ def handle(each: Handle, operations: list[Operation]) -> Iterator[str]:
     if len(bases) > 1 and any(op.name == f"{each.name}_end" for op in own):
         yield "using Stream::end;  // the operation of that name would hide it"
     yield "\n// Idempotent, and safe from any thread. The destructor closes too."
-    yield f"void close() const {{ aspen_{each.name}_close(handle()); }}"
+    discard = "discard_unread();\n" if len(bases) > 1 and any(op.shape == "stream" for op in own) else ""
+    yield f"void close() const {{ {discard}aspen_{each.name}_close(handle()); }}"
     yield from (line for op in own for line in method(op))
     yield f"}};\n\ntemplate <> struct detail::From<{name}> {{"
     yield f"static {name} read(aspen_op_t* op) {{ return {name}(aspen_op_take_{each.name}(op)); }}\n}};"
@@ -182,6 +183,7 @@ def operations_file(modules: list[Module]) -> Iterator[str]:
     yield "// Borrowed, for the functions of aspen.h.\naspen_node_t* handle() const { return node_.get(); }"
     yield from (line for op in operations if op.on == "node" for line in method(op))
     yield "\nprotected:\nexplicit ModuleOperations(std::shared_ptr<aspen_node_t> node) : node_(std::move(node)) {}"
+    yield "const std::shared_ptr<aspen_node_t>& shared_handle() const { return node_; }"
     yield f"\nprivate:\nstd::shared_ptr<aspen_node_t> node_;\n}};\n\n}}  // namespace detail\n}}  // {NAMESPACE}"
 
 

@@ -170,6 +170,7 @@ def parse_operation(
         essential=table.get("essential", bool, shape == "inbound"),
         about=table.get("about", str, first if on_node and first in OBJECT_ARGUMENTS else ""),
         submit=table.get("submit", str, "submit"),
+        finite=table.get("finite", str, ""),
         shortcut=table.get("shortcut", str, ""),
         default_timeout=table.get("default_timeout", str, ""),
         named=table.get("named", bool, module.named and on_node),
@@ -233,7 +234,7 @@ def parse_module(path: Path, errors: list[str], shared: list[model.Options]) -> 
         converter = table.get("converter", bool, False)
         module.options.append(model.Options(name, fields, engine, only, cpp_fields, go_struct, converter))
     operation_keys = "doc shape engine on args options result errors read_only blocks uncounted essential"
-    operation_keys += " about submit shortcut default_timeout named unbound"
+    operation_keys += " about submit finite shortcut default_timeout named unbound"
     for name, table in top.sections("operations", operation_keys):
         module.operations.append(parse_operation(module, name, table, errors, shared))
     for options in module.options:

@@ -201,6 +201,7 @@ class Operation:
     essential: bool  # it ends or keeps other work, so that limit never refuses it
     about: str  # its object for the inspector: names of arguments, with separators between them
     submit: str  # the method of capi::ModuleCall that starts it
+    finite: str  # a C++ condition: the stream that it opens has an end of its own
     shortcut: str  # a function of capi with the same parameters, which returns true if it has done the call
     default_timeout: str  # a C++ constant; empty: that of all calls
     named: bool  # the bindings get a function that takes its options by name

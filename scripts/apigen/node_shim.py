@@ -95,6 +95,9 @@ def script(module: Module) -> Iterator[str]:
         if isinstance(op.result, Records):
             yield "/** @param {unknown[]} args */"
             function = f"(...args) => {function}(...args).then(read{pascal(op.result.name)})"
+        elif isinstance(op.result, Handle):
+            yield "/** @param {unknown[]} args */"
+            function = f"(...args) => opened({function}(...args), args[0])"
         yield f"exports.{camel(op.name)} = {function};"
 
 
@@ -130,6 +133,9 @@ def declarations(module: Module) -> Iterator[str]:
 def files(modules: list[Module]) -> dict[str, str]:
     js = [f"// {NOTICE}\n'use strict';\n"]
     js.append("const native = /** @type {Record<string, Function>} */ (require('../native.js'));")
+    js.append("const { inheritRules } = require('../base/handle_rules.js');")
+    js.append("\n/** @type {(opening: Promise<object>, from: unknown) => Promise<object>} */")
+    js.append("const opened = (opening, from) => opening.then((handle) => inheritRules(handle, from));")
     types = [f"// {NOTICE}\n\nexport interface NodeHandle {{ readonly opaque: 'node' }}"]
     for module in modules:
         js += script(module)

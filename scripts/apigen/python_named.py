@@ -58,6 +58,8 @@ def input_of(field: Field, is_argument: bool = False) -> Input:
     unconverted = Input(native, EMPTY.get(native, ""), "{0}")
     if field.internal:
         return unconverted
+    if field is TIMEOUT:
+        return Input("Duration | None", "None", "to_nanoseconds({0})")
     if field.enum:
         default = next(iter(field.enum.numbers))
         return Input("str", f'"{default}"', f'_values.to_choice({{0}}, "{{0}}", _{field.type.upper()})')

@@ -174,13 +174,14 @@ Result<int> get(const Common& common, const KeyArguments& arguments) {
 
 Result<int> del_prefix(const Common& common, const DelArguments& arguments) {
   TOOLS_TRY(const std::string prefix, decode(*arguments.prefix, arguments.encoding));
+  const std::string start = prefix.empty() ? std::string(1, '\0') : prefix;  // --all has confirmed that
   const std::string end = prefix_end(prefix);
   const Deadline deadline(common.timeout_ns);
   TOOLS_TRY(Node node, open_client(common, deadline, Kind::WRITE));
   aspen_call_options_t options = write_options(common, deadline);
   if (!common.timeout_given) options.timeout_ns = 0;  // for each step
   TOOLS_TRY(Op op, call(Kind::WRITE, [&](aspen_op_t** out) {
-              return aspen_kv_delete_range(node.get(), prefix.data(), prefix.size(), end.data(), end.size(),
+              return aspen_kv_delete_range(node.get(), start.data(), start.size(), end.data(), end.size(),
                                            &options, nullptr, 0, out);
             }));
   aspen_result_t result{};

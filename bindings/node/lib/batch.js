@@ -13,7 +13,8 @@ const { comparison } = require('./compare.js');
 const { bounds, rangeRequest } = require('./keys.js');
 const { QueueItem, enqueueStep } = require('./coordination/queue.js');
 const { outcome } = require('./result.js');
-const { warnUnknown } = require('./base/options.js');
+const { rulesOf } = require('./base/handle_rules.js');
+const { checkKnown } = require('./base/options.js');
 const { isBytes, isStringObject } = require('./base/realm.js');
 const { requireRun } = require('./base/generators.js');
 
@@ -80,7 +81,7 @@ class Operations {
   }
 
   put(key, value, options) {
-    warnUnknown('batch.put', options, 'batchPut');
+    checkKnown(rulesOf(this.#assembly.store), 'batch.put', options, 'batchPut');
     const { lease, previous } = checkOptions(options);
     const added = [bytes(key, 'key'), bytes(value, 'value'), leaseNumber(lease), previous === true];
     native.batchPut(this.#assembly.batch(this), ...added);
@@ -94,15 +95,15 @@ class Operations {
   }
 
   delete(key, options) {
-    warnUnknown('batch.delete', options, 'batchDelete');
+    checkKnown(rulesOf(this.#assembly.store), 'batch.delete', options, 'batchDelete');
     const { previous } = checkOptions(options);
     native.batchDelete(this.#assembly.batch(this), bytes(key, 'key'), previous === true);
     return this;
   }
 
   deleteRange(range, options) {
-    warnUnknown('batch.deleteRange', range, 'keys');
-    warnUnknown('batch.deleteRange', options, 'batchDelete');
+    checkKnown(rulesOf(this.#assembly.store), 'batch.deleteRange', range, 'keys');
+    checkKnown(rulesOf(this.#assembly.store), 'batch.deleteRange', options, 'batchDelete');
     const { previous } = checkOptions(options);
     native.batchDeleteRange(this.#assembly.batch(this), ...bounds(range), previous === true);
     return this;
@@ -135,7 +136,7 @@ class Operations {
   }
 
   range(options) {
-    warnUnknown('batch.range', options, 'batchRange');
+    checkKnown(rulesOf(this.#assembly.store), 'batch.range', options, 'batchRange');
     native.batchRange(this.#assembly.batch(this), rangeRequest(options));
     return this;
   }
@@ -190,7 +191,7 @@ class Batch extends Conditional {
   }
 
   async apply(options) {
-    warnUnknown('batch.apply', options, 'write');
+    checkKnown(rulesOf(this.#assembly.store), 'batch.apply', options, 'write');
     const { failed, ...result } = outcome(await this.#apply(this.#assembly.whole(), options));
     const changes = result.results.filter(({ kind }) => kind === 'change');
     return { ...result, failedCheck: failed, changes };

@@ -4,6 +4,7 @@
 const { setImmediate } = require('node:timers');  // not the global one, which a program's tests may replace
 const native = require('./native.js');
 const { AspenError, errorClass } = require('./error.js');
+const { rulesOf } = require('./base/handle_rules.js');
 const { currentOrigin } = require('./base/origin.js');
 const { isBytes, isError, isSignal, isStringObject } = require('./base/realm.js');
 
@@ -43,6 +44,19 @@ function nanoseconds(ms, what) {
   if (typeof ms !== 'number') throw new TypeError(`${what} must be a number of milliseconds`);
   if (!(ms > 0 && ms <= MS_MAX)) throw new RangeError(`${what} must be above 0 and at most ${MS_MAX}`);
   return Math.max(1, Math.round(ms * 1e6));
+}
+
+// The same of the timeout of an operation on `handle`. With uniform endings, one of zero or less has passed.
+function timeoutNanoseconds(handle, ms) {
+  if (typeof ms !== 'number' || !(ms <= 0 || ms > MS_MAX) || !rulesOf(handle).uniformEndings) return nanoseconds(ms, 'timeoutMs');
+  if (ms > 0) return nanoseconds(MS_MAX, 'timeoutMs');
+  throw AspenError.local('DEADLINE_EXCEEDED', `timeoutMs is ${ms}, so the deadline passed before the operation began`);
+}
+
+// The timeout of a read of a stream. With uniform endings, zero gives what has arrived.
+function readTimeoutMs(handle, ms) {
+  if (ms === undefined || !rulesOf(handle).uniformEndings) return ms;
+  return ms === 0 ? Number.MIN_VALUE : timeoutNanoseconds(handle, ms) / 1e6;
 }
 
 // The same of a timer's delay. A time that has passed is due at once.
@@ -148,7 +162,7 @@ async function run(start, signal) {
 // The same of an operation on a node: `submit` gets what every call on one begins with.
 async function runOn(handle, options, submit) {
   const { timeoutMs, signal, stale, stalenessMs, leaseRead } = checkOptions(options);
-  const timeoutNs = nanoseconds(timeoutMs, 'timeoutMs');
+  const timeoutNs = timeoutNanoseconds(handle, timeoutMs);
   const old = stale === true || stalenessMs !== undefined;
   if (old && leaseRead === true) throw new TypeError("a read is stale, or by the leader's lease, not both");
   const consistency = old ? STALE : leaseRead === true ? LEASE : LINEARIZABLE;
@@ -170,5 +184,5 @@ function collectSoon() {
 
 module.exports = {
   attachedLease, bytes, text, nanoseconds, uint64, count, checkOptions, checkSignal, collect, collectSoon, fenceOf,
-  delayNanoseconds, leaseNumber, newTag, run, runOn,
+  delayNanoseconds, leaseNumber, newTag, readTimeoutMs, run, runOn, timeoutNanoseconds,
 };

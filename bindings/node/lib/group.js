@@ -7,7 +7,8 @@ const { bytes, checkOptions, runOn, uint64 } = require('./call.js');
 const { AspenError } = require('./error.js');
 const { Loop } = require('./machine.js');
 const { invoke, knownOptions } = require('./base/operation.js');
-const { warnUnknown } = require('./base/options.js');
+const { rulesOf } = require('./base/handle_rules.js');
+const { checkKnown } = require('./base/options.js');
 const { refuseGenerator } = require('./base/generators.js');
 
 const METHODS = ['apply', 'query', 'save', 'load'];
@@ -26,12 +27,12 @@ class Group {
   }
 
   async propose(command, options) {
-    warnUnknown('group.propose', options);
+    checkKnown(rulesOf(this.#handle), 'group.propose', options);
     return this.#run(options, native.groupPropose, bytes(command, 'command'));
   }
 
   async query(question, options) {
-    warnUnknown('group.query', options, 'groupQuery');
+    checkKnown(rulesOf(this.#handle), 'group.query', options, 'groupQuery');
     const { local, timeoutMs, signal } = checkOptions(options);
     if (local === true) {
       return invoke(api.groupQueryLocal, this.#handle, { timeoutMs, signal }, this.id, bytes(question, 'question'));
@@ -53,7 +54,7 @@ class Group {
   }
 
   async close(options) {
-    warnUnknown('group.close', options);
+    checkKnown(rulesOf(this.#handle), 'group.close', options);
     try {
       // Once it is over, the group may have been opened anew.
       if (!this.#loop.over) await this.#run(options, native.groupClose);
@@ -64,7 +65,7 @@ class Group {
   }
 
   async leave(options) {
-    warnUnknown('group.leave', options);
+    checkKnown(rulesOf(this.#handle), 'group.leave', options);
     await this.#run(options, native.groupLeave);
     await this.#rest(options);
   }

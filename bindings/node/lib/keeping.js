@@ -7,7 +7,8 @@ const { bytes, checkOptions, count, runOn, uint64 } = require('./call.js');
 const { run, text } = require('./call.js');
 const { refuseInDaemon } = require('./daemons/daemon_event.js');
 const { invoke } = require('./base/operation.js');
-const { warnUnknown } = require('./base/options.js');
+const { defaultsOf, environmentRelease } = require('./base/defaults.js');
+const { checkKnown } = require('./base/options.js');
 const { texts } = require('./base/values.js');
 
 const QUOTA_SIZE = 7;
@@ -75,7 +76,7 @@ async function backup(handle, target, options) {
 
 // A report of damage comes with a failure, and is what was asked for all the same.
 async function verify(dir, options) {
-  warnUnknown('verify', options, 'signal');
+  checkKnown(defaultsOf(environmentRelease()), 'verify', options, 'signal');
   const path = text(dir, 'dir');
   const { signal } = checkOptions(options);
   try {

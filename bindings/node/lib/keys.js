@@ -30,7 +30,7 @@ function bounds(given) {
   const { prefix, start, end } = keyRange(given);
   if (prefix !== undefined) return [prefix, prefixEnd(prefix)];
   if (start === undefined && end === undefined) {
-    throw new TypeError('a range is {prefix} or {start, end}; {prefix: ""} is all keys');
+    throw new TypeError('a range is {prefix} or {start, end}; {start: "\\0"} is all keys');
   }
   return [start ?? Buffer.alloc(0), end ?? NO_END];
 }

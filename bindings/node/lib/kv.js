@@ -13,7 +13,8 @@ const { pages } = require('./pages.js');
 const { firstEntry, outcome } = require('./result.js');
 const { openBranch, transact } = require('./transaction.js');
 const { openWatch } = require('./watch.js');
-const { warnUnknown } = require('./base/options.js');
+const { rulesOf } = require('./base/handle_rules.js');
+const { checkKnown } = require('./base/options.js');
 
 // The store of a node. See index.d.ts.
 class KV {
@@ -24,7 +25,7 @@ class KV {
   }
 
   async put(key, value, options) {
-    warnUnknown('kv.put', options, 'put');
+    checkKnown(rulesOf(this.#handle), 'kv.put', options, 'put');
     const k = bytes(key, 'key');
     const v = bytes(value, 'value');
     const { lease, previous, ttlMs } = checkOptions(options);
@@ -37,7 +38,7 @@ class KV {
   }
 
   async get(key, options) {
-    warnUnknown('kv.get', options, 'get');
+    checkKnown(rulesOf(this.#handle), 'kv.get', options, 'get');
     const k = bytes(key, 'key');
     const { revision, stalenessMs } = checkOptions(options);
     const at = uint64(revision, 'revision');
@@ -49,7 +50,7 @@ class KV {
   }
 
   async delete(key, options) {
-    warnUnknown('kv.delete', options, 'delete');
+    checkKnown(rulesOf(this.#handle), 'kv.delete', options, 'delete');
     const k = bytes(key, 'key');
     const asked = checkOptions(options).previous === true;
     const { revision, results: [{ existed, previous }] } =
@@ -58,8 +59,8 @@ class KV {
   }
 
   async deleteRange(keys, options) {
-    warnUnknown('kv.deleteRange', keys, 'keys');
-    warnUnknown('kv.deleteRange', options, 'write');
+    checkKnown(rulesOf(this.#handle), 'kv.deleteRange', keys, 'keys');
+    checkKnown(rulesOf(this.#handle), 'kv.deleteRange', options, 'write');
     const range = bounds(keys);
     const { results: [{ count }] } =
       outcome(await this.#write(options, (...call) => native.deleteRange(...call, ...range)));
@@ -67,7 +68,7 @@ class KV {
   }
 
   async cas(key, value, expect, options) {
-    warnUnknown('kv.cas', options, 'cas');
+    checkKnown(rulesOf(this.#handle), 'kv.cas', options, 'cas');
     const k = bytes(key, 'key');
     const v = bytes(value, 'value');
     const expected = expectation(expect);
@@ -78,7 +79,7 @@ class KV {
   }
 
   range(options) {
-    warnUnknown('kv.range', options, 'range');
+    checkKnown(rulesOf(this.#handle), 'kv.range', options, 'range');
     return pages(options, (request) => this.#run(options, (...call) => native.range(...call, request)));
   }
 
@@ -87,27 +88,27 @@ class KV {
   }
 
   async transact(fn, options) {
-    warnUnknown('kv.transact', options, 'transact');
+    checkKnown(rulesOf(this.#handle), 'kv.transact', options, 'transact');
     return transact(this.#handle, fn, options);
   }
 
   async branch(prefix, options) {
-    warnUnknown('kv.branch', options);
+    checkKnown(rulesOf(this.#handle), 'kv.branch', options);
     return openBranch(this.#handle, undefined, prefix, options);
   }
 
   async watch(options) {
-    warnUnknown('kv.watch', options, 'watch');
+    checkKnown(rulesOf(this.#handle), 'kv.watch', options, 'watch');
     return openWatch(this.#handle, options);
   }
 
   async grant(ttlMs, options) {
-    warnUnknown('kv.grant', options);
+    checkKnown(rulesOf(this.#handle), 'kv.grant', options);
     return grant(this.#handle, ttlMs, options);
   }
 
   async attach(key, lease, options) {
-    warnUnknown('kv.attach', options);
+    checkKnown(rulesOf(this.#handle), 'kv.attach', options);
     return attach(this.#handle, key, lease, options);
   }
 
@@ -116,63 +117,63 @@ class KV {
   }
 
   leases(options) {
-    warnUnknown('kv.leases', options);
+    checkKnown(rulesOf(this.#handle), 'kv.leases', options);
     return leases(this.#handle, checkOptions(options));
   }
 
   async compact(revision, options) {
-    warnUnknown('kv.compact', options);
+    checkKnown(rulesOf(this.#handle), 'kv.compact', options);
     return compact(this.#handle, revision, options);
   }
 
   async setQuota(prefix, quota, options) {
-    warnUnknown('kv.setQuota', quota, 'quota');
-    warnUnknown('kv.setQuota', options);
+    checkKnown(rulesOf(this.#handle), 'kv.setQuota', quota, 'quota');
+    checkKnown(rulesOf(this.#handle), 'kv.setQuota', options);
     return setQuota(this.#handle, prefix, quota, options);
   }
 
   async quotas(options) {
-    warnUnknown('kv.quotas', options);
+    checkKnown(rulesOf(this.#handle), 'kv.quotas', options);
     return quotas(this.#handle, options);
   }
 
   async createIndex(name, prefix, extractor, options) {
-    warnUnknown('kv.createIndex', options);
+    checkKnown(rulesOf(this.#handle), 'kv.createIndex', options);
     return createIndex(this.#handle, name, prefix, extractor, options);
   }
 
   async dropIndex(name, options) {
-    warnUnknown('kv.dropIndex', options);
+    checkKnown(rulesOf(this.#handle), 'kv.dropIndex', options);
     return dropIndex(this.#handle, name, options);
   }
 
   async indexes(options) {
-    warnUnknown('kv.indexes', options);
+    checkKnown(rulesOf(this.#handle), 'kv.indexes', options);
     return indexes(this.#handle, options);
   }
 
   scanIndex(name, options) {
-    warnUnknown('kv.scanIndex', options, 'scanIndex');
+    checkKnown(rulesOf(this.#handle), 'kv.scanIndex', options, 'scanIndex');
     return scanIndex(this.#handle, name, options);
   }
 
   async directory(path, options) {
-    warnUnknown('kv.directory', options, 'directory');
+    checkKnown(rulesOf(this.#handle), 'kv.directory', options, 'directory');
     return openDirectory(this.#handle, path, options);
   }
 
   directories(path, options) {
-    warnUnknown('kv.directories', options);
+    checkKnown(rulesOf(this.#handle), 'kv.directories', options);
     return directories(this.#handle, path, options);
   }
 
   async moveDirectory(from, to, options) {
-    warnUnknown('kv.moveDirectory', options);
+    checkKnown(rulesOf(this.#handle), 'kv.moveDirectory', options);
     return moveDirectory(this.#handle, from, to, options);
   }
 
   async removeDirectory(path, options) {
-    warnUnknown('kv.removeDirectory', options);
+    checkKnown(rulesOf(this.#handle), 'kv.removeDirectory', options);
     return removeDirectory(this.#handle, path, options);
   }
 

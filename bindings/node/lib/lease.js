@@ -4,7 +4,8 @@
 const native = require('./native.js');
 const { attachedLease, bytes, nanoseconds, run, runOn, uint64 } = require('./call.js');
 const { entryAt, entryCount, outcome } = require('./result.js');
-const { warnUnknown } = require('./base/options.js');
+const { rulesOf } = require('./base/handle_rules.js');
+const { checkKnown } = require('./base/options.js');
 const { detached } = require('./base/origin.js');
 const { refuseGenerator } = require('./base/generators.js');
 
@@ -26,17 +27,17 @@ class Lease {
   }
 
   async keepAlive(options) {
-    warnUnknown('lease.keepAlive', options);
+    checkKnown(rulesOf(this.#handle), 'lease.keepAlive', options);
     return (await this.#run(options, native.leaseKeepAlive)).remainingMs;
   }
 
   info(options) {
-    warnUnknown('lease.info', options);
+    checkKnown(rulesOf(this.#handle), 'lease.info', options);
     return this.#run(options, native.leaseInfo);
   }
 
   async *keys(options) {
-    warnUnknown('lease.keys', options);
+    checkKnown(rulesOf(this.#handle), 'lease.keys', options);
     for (let continuation; ;) {
       const [, [flat, next]] =
         await runOn(this.#handle, options, (...call) => native.leaseInfo(...call, this.id, continuation));
@@ -47,7 +48,7 @@ class Lease {
   }
 
   async revoke(options) {
-    warnUnknown('lease.revoke', options);
+    checkKnown(rulesOf(this.#handle), 'lease.revoke', options);
     this.drop();  // its end is no loss
     return (await this.#run(options, native.leaseRevoke)).keys;
   }

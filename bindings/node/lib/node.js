@@ -25,7 +25,8 @@ const revocation = require('./cluster/revocation.js');
 const rpc = require('./rpc/rpc.js');
 const { callAll } = require('./rpc/rpc_all.js');
 const { drainServices, serve } = require('./rpc/service.js');
-const { warnUnknown } = require('./base/options.js');
+const { rulesOf, setRelease } = require('./base/handle_rules.js');
+const { checkKnown } = require('./base/options.js');
 const { handling, install } = require('./monitoring/interceptors.js');
 const { QueueItem, itemDetails } = require('./coordination/queue.js');
 const { Stored, Stores } = require('./storage/store.js');
@@ -66,6 +67,7 @@ class Node extends Stored {
 
   constructor(handle, request) {
     const { mode, defaults: release } = request;
+    setRelease(handle, release);
     const owner = { handle, closed: false, interceptors: undefined, release };
     super(owner);
     this.#handle = handle;
@@ -111,7 +113,7 @@ class Node extends Stored {
   }
 
   async status(options) {
-    warnUnknown('node.status', options);
+    checkKnown(rulesOf(this.#handle), 'node.status', options);
     const document = JSON.parse(await this.#run(options, (...call) => native.status(...call)));
     return {
       nodeId: document.node_id,
@@ -163,17 +165,17 @@ class Node extends Stored {
   }
 
   async removeMember(nodeId, options) {
-    warnUnknown('node.removeMember', options, 'removeMember');
+    checkKnown(rulesOf(this.#handle), 'node.removeMember', options, 'removeMember');
     return removeMember(this.#handle, nodeId, options);
   }
 
   async placements(options) {
-    warnUnknown('node.placements', options, 'placements');
+    checkKnown(rulesOf(this.#handle), 'node.placements', options, 'placements');
     return placements(this.#handle, options);
   }
 
   async moveReplicas(name, options) {
-    warnUnknown('node.moveReplicas', options, 'moveReplicas');
+    checkKnown(rulesOf(this.#handle), 'node.moveReplicas', options, 'moveReplicas');
     return moveReplicas(this.#handle, name, options);
   }
 
@@ -238,17 +240,17 @@ class Node extends Stored {
   }
 
   async transferLeadership(nodeId, options) {
-    warnUnknown('node.transferLeadership', options);
+    checkKnown(rulesOf(this.#handle), 'node.transferLeadership', options);
     return transferLeadership(this.#handle, nodeId, options);
   }
 
   async openGroup(id, machine, options) {
-    warnUnknown('node.openGroup', options, 'openGroup');
+    checkKnown(rulesOf(this.#handle), 'node.openGroup', options, 'openGroup');
     return openGroup(this.#handle, this.#loops, id, machine, options);
   }
 
   async backup(target, options) {
-    warnUnknown('node.backup', options, 'backup');
+    checkKnown(rulesOf(this.#handle), 'node.backup', options, 'backup');
     return backup(this.#handle, target, options);
   }
 
@@ -422,10 +424,11 @@ if (Symbol.asyncDispose) {
 }
 
 async function openNode(mode, names, options) {
-  warnUnknown(['open', 'found', 'join', 'connect'][mode], options, 'node');
+  const defaults = checkRelease(options.defaults) ?? environmentRelease();
+  checkKnown(defaultsOf(defaults), ['open', 'found', 'join', 'connect'][mode], options, 'node');
   const request = {
     mode,
-    defaults: checkRelease(options.defaults) ?? environmentRelease(),
+    defaults,
     openTimeoutNs: nanoseconds(options.timeoutMs, 'timeoutMs'),
     heartbeatNs: nanoseconds(options.heartbeatMs, 'heartbeatMs'),
     electionNs: nanoseconds(options.electionMs, 'electionMs'),

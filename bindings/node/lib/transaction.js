@@ -12,7 +12,8 @@ const { pages } = require('./pages.js');
 const { QueueItem, enqueueStep } = require('./coordination/queue.js');
 const { firstEntry } = require('./result.js');
 const { eventsOf } = require('./watch.js');
-const { warnUnknown } = require('./base/options.js');
+const { rulesOf } = require('./base/handle_rules.js');
+const { checkKnown } = require('./base/options.js');
 const { refuseGenerator } = require('./base/generators.js');
 
 const ATTEMPTS = 32;
@@ -36,19 +37,19 @@ class Draft {
   }
 
   async get(key, options) {
-    warnUnknown('transaction.get', options);
+    checkKnown(this._rules, 'transaction.get', options);
     const k = bytes(key, 'key');
     return firstEntry(await this._run(options, (draft, ...call) => native.txnGet(...call, draft, k)));
   }
 
   range(options) {
-    warnUnknown('transaction.range', options, 'transactionRange');
+    checkKnown(this._rules, 'transaction.range', options, 'transactionRange');
     return pages(options, (request) =>
       this._run(options, (draft, ...call) => native.txnRange(...call, draft, request)));
   }
 
   put(key, value, options) {
-    warnUnknown('transaction.put', options, 'transactionPut');
+    checkKnown(this._rules, 'transaction.put', options, 'transactionPut');
     const lease = leaseNumber(checkOptions(options).lease);
     this.#changed(native.txnPut(this._draft(), bytes(key, 'key'), bytes(value, 'value'), lease));
   }
@@ -58,7 +59,7 @@ class Draft {
   }
 
   deleteRange(keys) {
-    warnUnknown('transaction.deleteRange', keys, 'keys');
+    checkKnown(this._rules, 'transaction.deleteRange', keys, 'keys');
     this.#changed(native.txnDeleteRange(this._draft(), ...bounds(keys)));
   }
 
@@ -81,6 +82,10 @@ class Draft {
 
   fence(fence) {
     this.#changed(native.txnFence(this._draft(), ...fenceOf(fence)));
+  }
+
+  get _rules() {
+    return rulesOf(this.#handle);
   }
 
   #changed(refused) {
@@ -180,18 +185,18 @@ class Branch extends Draft {
   }
 
   async branch(prefix, options) {
-    warnUnknown('branch.branch', options);
+    checkKnown(this._rules, 'branch.branch', options);
     return this._branch(prefix ?? this.prefix, options);
   }
 
   async diff(options) {
-    warnUnknown('branch.diff', options);
+    checkKnown(this._rules, 'branch.diff', options);
     const [, flat] = await this._run(options, (draft, ...call) => native.txnDiff(...call, draft));
     return eventsOf(flat);
   }
 
   async commit(options) {
-    warnUnknown('branch.commit', options);
+    checkKnown(this._rules, 'branch.commit', options);
     const { succeeded, revision, conflicts } = await this._commit(options);
     if (!succeeded) {
       const shown = conflicts.slice(0, CONFLICTS_SHOWN).map(({ start }) => JSON.stringify(start.toString()));

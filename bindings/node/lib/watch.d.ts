@@ -59,8 +59,8 @@ export class Watch implements AsyncIterable<WatchEvent> {
   private constructor();
   /** Everything up to it has been given: `kv.watch({ revision: watch.revision + 1n })` goes on from here. */
   readonly revision: bigint;
-  /** The next batch; waits for it. Aborting `signal` loses nothing: the next one who reads is given it. */
-  read(options?: { signal?: AbortSignal | undefined }): Promise<WatchBatch>;
+  /** The next batch; waits for it. A timeout or an abort loses nothing. `timeoutMs` needs the defaults of 0.5. */
+  read(options?: { timeoutMs?: number | undefined, signal?: AbortSignal | undefined }): Promise<WatchBatch>;
   [Symbol.asyncIterator](): AsyncGenerator<WatchEvent, void, undefined>;
   /** Ends it at once; who waits for it is rejected with CANCELLED. Can be called again. */
   close(): void;

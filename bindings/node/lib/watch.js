@@ -2,11 +2,12 @@
 'use strict';
 
 const native = require('./native.js');
-const { bytes, checkOptions, count, nanoseconds, run, runOn, uint64 } = require('./call.js');
+const { bytes, checkOptions, count, nanoseconds, readTimeoutMs, run, runOn, uint64 } = require('./call.js');
 const { AspenError } = require('./error.js');
 const { keyRange } = require('./keys.js');
 const { entryAt } = require('./result.js');
-const { warnUnknown } = require('./base/options.js');
+const { rulesOf } = require('./base/handle_rules.js');
+const { checkKnown } = require('./base/options.js');
 
 const EVENT_SIZE = 9;
 const PUT = 1;
@@ -51,14 +52,16 @@ class Watch {
   }
 
   async read(options) {
-    warnUnknown('watch.read', options, 'signal');
-    const { signal = this.#signal } = checkOptions(options);
+    const { uniformEndings } = rulesOf(this.#node);
+    checkKnown(rulesOf(this.#node), 'watch.read', options, uniformEndings ? 'call' : 'signal');
+    const { signal = this.#signal, timeoutMs } = checkOptions(options);
+    const timeoutNs = uniformEndings ? nanoseconds(readTimeoutMs(this.#node, timeoutMs), 'timeoutMs') : 0;
     if (this.#given < this.#pending.length) {
       const events = this.#pending.slice(this.#given);
       this.#pending = [];
       return { revision: this.#told, events };
     }
-    const [revision, flat] = await run((tag) => native.watchNext(this.#watch, tag), signal);
+    const [revision, flat] = await run((tag) => native.watchNext(this.#watch, tag, timeoutNs), signal);
     this.#told = revision;
     return { revision, events: eventsOf(flat) };
   }
@@ -66,6 +69,7 @@ class Watch {
   async *[Symbol.asyncIterator]() {
     if (this.#iterated) throw AspenError.local('INVALID_ARGUMENT', 'another loop reads the watch');
     this.#iterated = true;
+    let endedWithNode = false;
     try {
       for (;;) {
         while (this.#given < this.#pending.length) yield this.#pending[this.#given++];
@@ -73,9 +77,11 @@ class Watch {
         this.#given = 0;
       }
     } catch (error) {
+      endedWithNode = error.code === 'SHUTDOWN' && rulesOf(this.#node).uniformEndings;
+      if (endedWithNode) return;
       if (!this.#closed || (error.code !== 'CANCELLED' && error.code !== 'INVALID_ARGUMENT')) throw error;
     } finally {
-      this.close();
+      if (!endedWithNode) this.close();
     }
   }
 

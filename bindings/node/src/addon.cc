@@ -67,13 +67,10 @@ Napi::Value open(Info info) {
   options.upgrade_hold = get_flag(object.Get("upgradeHold")) ? 1 : 0;
   auto key_file = get_text(object.Get("keyFile"));
   options.key_file = key_file ? key_file->c_str() : nullptr;
-  for (const char* list : {"tags", "capabilities", "dhtBootstrap", "peers"}) {
-    if (!object.Get(list).IsArray()) return type_error(env, "open: lists");
-  }
-  const TextList tags(object.Get("tags").As<Napi::Array>());
+  const TextList tags(object.Get("tags"));
   options.tags = tags.pointers.data();
   options.tags_count = tags.texts.size();
-  const TextList capabilities(object.Get("capabilities").As<Napi::Array>());
+  const TextList capabilities(object.Get("capabilities"));
   options.capabilities = capabilities.pointers.data();
   options.capabilities_count = capabilities.texts.size();
   options.relay = get_flag(object.Get("relay")) ? 1 : 0;
@@ -82,7 +79,7 @@ Napi::Value open(Info info) {
   options.relay_bytes_per_second = static_cast<uint64_t>(get_integer(object.Get("relayBytesPerSecond")));
   auto nat = get_text(object.Get("nat"));
   options.nat = nat ? nat->c_str() : nullptr;
-  const TextList dht_bootstrap(object.Get("dhtBootstrap").As<Napi::Array>());
+  const TextList dht_bootstrap(object.Get("dhtBootstrap"));
   options.dht_bootstrap = dht_bootstrap.pointers.data();
   options.dht_bootstrap_count = dht_bootstrap.texts.size();
   auto peers_file = get_text(object.Get("peersFile"));
@@ -100,7 +97,7 @@ Napi::Value open(Info info) {
   auto secret_file = get_text(object.Get("secretFile"));
   options.secret_file = secret_file ? secret_file->c_str() : nullptr;
   options.expect = static_cast<uint32_t>(get_integer(object.Get("expect")));
-  const TextList peers(object.Get("peers").As<Napi::Array>());
+  const TextList peers(object.Get("peers"));
   options.peers = peers.pointers.data();
   options.peers_count = peers.texts.size();
   options.move_bytes_per_second = static_cast<uint64_t>(get_integer(object.Get("moveBytesPerSecond")));
@@ -172,12 +169,12 @@ Napi::Value ticket(Info info) {
   aspen_ticket_options_init(&options, sizeof options);
   std::optional<TextList> allow, tags;
   if (info[7].IsArray()) {
-    allow.emplace(info[7].As<Napi::Array>());
+    allow.emplace(info[7]);
     options.allow = allow->pointers.data();
     options.allow_count = allow->texts.size();
   }
   if (info[8].IsArray()) {
-    tags.emplace(info[8].As<Napi::Array>());
+    tags.emplace(info[8]);
     options.tags = tags->pointers.data();
     options.tags_count = tags->texts.size();
   }
@@ -389,12 +386,13 @@ Napi::Value limits(Info info) {
 }
 
 Napi::Value error_reason(Info info) {
-  const std::string message = info[1].ToString();
-  return Napi::String::New(info.Env(), aspen_error_reason(info[0].ToNumber(), message.c_str()));
+  const std::string message = get_text(info[1]).value_or("");
+  const auto code = static_cast<int32_t>(get_integer(info[0]));
+  return Napi::String::New(info.Env(), aspen_error_reason(code, message.c_str()));
 }
 
 Napi::Value error_type(Info info) {
-  const std::string message = info[0].ToString();
+  const std::string message = get_text(info[0]).value_or("");
   size_t size = 0;
   const char* name = aspen_error_type(message.c_str(), &size);
   return Napi::String::New(info.Env(), name, size);

@@ -2,6 +2,10 @@
 //
 // lib/ has checked types and given defaults; what is checked again here is only what could make C++ go wrong,
 // and is answered with a TypeError. Nothing here throws: a value of another type is none, or zero.
+//
+// In a worker that is being terminated, every call that could run JavaScript fails, such as Get or ToString,
+// and gives an empty value. node-addon-api aborts the process if such a value is converted. So read values
+// only with these functions, which test the type first.
 #pragma once
 
 #include <aspen.h>
@@ -43,9 +47,10 @@ aspen_range_options_t get_range(const Napi::Object& object);
 
 // An array of strings for the C API. `pointers` ends in a null pointer, so its data() is never null.
 struct TextList {
-  explicit TextList(const Napi::Array& given) : texts(given.Length()), pointers(texts.size() + 1) {
+  explicit TextList(const Napi::Value& given)
+      : texts(given.IsArray() ? given.As<Napi::Array>().Length() : 0), pointers(texts.size() + 1) {
     for (uint32_t i = 0; i < texts.size(); ++i) {
-      texts[i] = get_text(given.Get(i)).value_or("");
+      texts[i] = get_text(given.As<Napi::Array>().Get(i)).value_or("");
       pointers[i] = texts[i].c_str();
     }
   }

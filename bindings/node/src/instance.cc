@@ -147,7 +147,8 @@ void Instance::settle(Pending& pending, int32_t status) {
       return;
     }
     // Out of memory, say: the promise tells.
-    napi_value error = env_.GetAndClearPendingException().Value();
+    napi_value error = nullptr;
+    napi_get_and_clear_last_exception(env_, &error);
     napi_reject_deferred(env_, pending.deferred, error);
     return;
   }

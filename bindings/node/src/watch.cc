@@ -33,14 +33,14 @@ Napi::Value open(Info info) {
   return call->start(info.Env(), convert_watch, aspen_watch_open, &options);
 }
 
-// watchNext(watch, tag)
+// watchNext(watch, tag, timeoutNs)
 Napi::Value next(Info info) {
   aspen_watch_t* watch = get_watch(info[0]);
   if (watch == nullptr) return type_error(info.Env(), "watchNext: watch");
   return Instance::of(info.Env())
       .promise(static_cast<uint64_t>(get_integer(info[1])), convert_events,
                [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                 return aspen_watch_next(watch, queue, tag, op);
+                 return aspen_watch_next_within(watch, get_integer(info[2]), queue, tag, op);
                });
 }
 

@@ -19,6 +19,29 @@ test('an unknown option warns once, and the call still works', async (t) => {
   assert.deepEqual(warnings, ['kv.put: unknown option "ttl"', 'batch.put: unknown option "ttlMs"']);
 });
 
+test('with the defaults of 0.5, a slip cannot widen a write', async (t) => {
+  const node = await embedded(t, { defaults: '0.5' });
+  const { kv } = node;
+  await kv.put('b', 'kept');
+  for (const slip of [
+    () => kv.deleteRange({ start: 'a', stop: 'b' }),
+    () => kv.deleteRange({ prefix: '' }),
+    () => kv.deleteRange({ start: '', end: '' }),
+    () => kv.batch().deleteRange({ start: 'a', stop: 'b' }).apply(),
+    () => kv.batch().deleteRange({ prefix: '' }).apply(),
+    () => kv.transact((tx) => tx.deleteRange({ start: 'a', stop: 'b' })),
+    () => kv.transact((tx) => tx.deleteRange({ prefix: '' })),
+    () => kv.put('b', 'lost', { fence: undefined }),
+    () => kv.put('b', 'lost', { fence: null }),
+    () => kv.put('b', 'lost', { fenec: {} }),
+    () => kv.delete('b', AbortSignal.abort()),
+  ]) {
+    await assert.rejects(async () => slip(), /unknown option|no bounds|fence|signal/, String(slip));
+    assert.equal(String((await kv.get('b')).value), 'kept');
+  }
+  assert.equal(await kv.deleteRange({ start: '\0' }), 1);
+});
+
 test('put with ttlMs expires the key, and a refused put leaves no lease', async (t) => {
   const { kv } = await embedded(t);
   await assert.rejects(kv.put('a', '', { ttlMs: 1000, lease: 1n }), TypeError);

@@ -1026,7 +1026,7 @@ def daemon_supervise(
         where,
         settings,
         payloads,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_daemon_group)
 
@@ -1057,7 +1057,7 @@ def daemon_supervisor_add(
         settings,
         life,
         payloads,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_daemon_group)
 
@@ -1076,7 +1076,7 @@ def daemon_supervisor_remove(
         to_name(name, "name"),
         to_name(child, "child"),
         life,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -1103,7 +1103,7 @@ def daemon_replica_group(
         "" if spread is None else to_name(spread, "spread"),
         volatile,
         to_name(where, "where"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_daemon_group)
 
@@ -1132,7 +1132,7 @@ def daemon_fork_group(
         volatile,
         to_name(where, "where"),
         parent_life,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_daemon_group)
 
@@ -1159,7 +1159,7 @@ def daemon_standby_group(
         "" if spread is None else to_name(spread, "spread"),
         volatile,
         to_name(where, "where"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_daemon_group)
 
@@ -1176,7 +1176,7 @@ def daemon_group_get(
         node._native,
         to_name(name, "name"),
         life,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_daemon_group)
 
@@ -1191,7 +1191,7 @@ def daemon_group_list(
         _native.daemon_group_list,
         node._native,
         to_name(after, "after"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_daemon_group_list)
 
@@ -1208,7 +1208,7 @@ def daemon_group_members(
         node._native,
         to_name(name, "name"),
         life,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_daemon_member_list)
 
@@ -1233,7 +1233,7 @@ def daemon_group_call(
         to_headers(headers),
         headers_optional,
         life,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _native.Op.reply)
 
@@ -1258,7 +1258,7 @@ def daemon_group_send(
         to_headers(headers),
         headers_optional,
         life,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -1277,7 +1277,7 @@ def daemon_group_resize(
         to_name(name, "name"),
         _values.to_positive(size, "size"),
         life,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_daemon_group)
 
@@ -1294,7 +1294,7 @@ def daemon_group_resume(
         node._native,
         to_name(name, "name"),
         life,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -1311,7 +1311,7 @@ def daemon_group_stop(
         node._native,
         to_name(name, "name"),
         life,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -1334,7 +1334,7 @@ def daemon_link(
         trap,
         life,
         other_life,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -1355,7 +1355,7 @@ def daemon_unlink(
         to_name(other, "other"),
         life,
         other_life,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -1376,7 +1376,7 @@ def daemon_monitor(
         to_name(other, "other"),
         life,
         other_life,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -1397,7 +1397,7 @@ def daemon_demonitor(
         to_name(other, "other"),
         life,
         other_life,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -1416,7 +1416,7 @@ def daemon_kill(
         to_name(name, "name"),
         to_name(message, "message"),
         life,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -1433,7 +1433,7 @@ def daemon_resume(
         node._native,
         to_name(name, "name"),
         life,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -1450,7 +1450,7 @@ def daemon_exits_open(
         node._native,
         to_name(name, "name"),
         life,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _native.take_daemon_exits)
 
@@ -1463,7 +1463,7 @@ def daemon_exits_next(
     submit = partial(
         _native.daemon_exits_next,
         daemon_exits,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_daemon_exit_list)
 
@@ -1476,7 +1476,7 @@ def daemon_hand_over(
     submit = partial(
         _native.daemon_hand_over,
         node._native,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -1489,7 +1489,7 @@ def host_list(
     submit = partial(
         _native.host_list,
         node._native,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_host_info_list)
 
@@ -1504,7 +1504,7 @@ def host_cordon(
         _native.host_cordon,
         node._native,
         to_name(node_id, "node_id"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -1519,7 +1519,7 @@ def host_uncordon(
         _native.host_uncordon,
         node._native,
         to_name(node_id, "node_id"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -1534,7 +1534,7 @@ def host_drain(
         _native.host_drain,
         node._native,
         to_name(node_id, "node_id"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_host_info)
 
@@ -1551,7 +1551,7 @@ def host_drain_wait(
         node._native,
         to_name(id, "id"),
         to_number(daemons, "daemons"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_host_info)
 
@@ -1608,7 +1608,7 @@ def jobs_submit(
         _values.to_texts(secrets, "secrets"),
         _values.to_texts(paths, "paths"),
         confined,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_jobs_submitted_list)
 
@@ -1623,7 +1623,7 @@ def jobs_result(
         _native.jobs_result,
         node._native,
         to_name(id, "id"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_jobs_value)
 
@@ -1638,7 +1638,7 @@ def jobs_cancel(
         _native.jobs_cancel,
         node._native,
         to_name(id, "id"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_jobs_cancelled)
 
@@ -1655,7 +1655,7 @@ def jobs_terminate(
         node._native,
         to_name(id, "id"),
         to_name(reason, "reason"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_jobs_cancelled)
 
@@ -1670,7 +1670,7 @@ def jobs_retry(
         _native.jobs_retry,
         node._native,
         to_name(id, "id"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -1691,7 +1691,7 @@ def jobs_signal(
         to_name(name, "name"),
         to_bytes(value, "value"),
         json,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -1706,7 +1706,7 @@ def jobs_history(
         _native.jobs_history,
         node._native,
         to_name(id, "id"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_jobs_event_list)
 
@@ -1721,7 +1721,7 @@ def jobs_waits(
         _native.jobs_waits,
         node._native,
         to_name(id, "id"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_jobs_wait_list)
 
@@ -1738,7 +1738,7 @@ def jobs_values(
         node._native,
         to_name(id, "id"),
         to_name(name, "name"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_jobs_published_list)
 
@@ -1755,7 +1755,7 @@ def jobs_lookup(
         node._native,
         to_name(kind, "kind"),
         to_name(dedup_id, "dedup_id"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_jobs_submitted_list)
 
@@ -1770,7 +1770,7 @@ def jobs_pause(
         _native.jobs_pause,
         node._native,
         to_name(kind, "kind"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_jobs_changed)
 
@@ -1785,7 +1785,7 @@ def jobs_resume(
         _native.jobs_resume,
         node._native,
         to_name(kind, "kind"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_jobs_changed)
 
@@ -1804,7 +1804,7 @@ def jobs_purge(
         to_name(kind, "kind"),
         to_name(state, "state"),
         _values.to_unix_ms(before, "before"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_jobs_count)
 
@@ -1819,7 +1819,7 @@ def jobs_get(
         _native.jobs_get,
         node._native,
         to_name(id, "id"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_jobs_info)
 
@@ -1846,7 +1846,7 @@ def jobs_find(
         _values.to_unix_ms(since, "since"),
         _values.to_unix_ms(before, "before"),
         to_name(order, "order"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_jobs_info_list)
 
@@ -1861,7 +1861,7 @@ def jobs_failures(
         _native.jobs_failures,
         node._native,
         to_name(id, "id"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_jobs_failure_list)
 
@@ -1878,7 +1878,7 @@ def jobs_logs(
         node._native,
         to_name(id, "id"),
         to_number(after, "after"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_jobs_log_line_list)
 
@@ -1893,7 +1893,7 @@ def jobs_kinds(
         _native.jobs_kinds,
         node._native,
         to_name(after, "after"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_jobs_kind_info_list)
 
@@ -1936,7 +1936,7 @@ def jobs_schedule_set(
         to_name(time_zone, "time_zone"),
         to_name(missed, "missed"),
         to_name(overlap, "overlap"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -1953,7 +1953,7 @@ def jobs_schedule_remove(
         node._native,
         to_name(kind, "kind"),
         to_name(name, "name"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -1970,7 +1970,7 @@ def jobs_schedules(
         node._native,
         to_name(after_kind, "after_kind"),
         to_name(after_name, "after_name"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_jobs_schedule_info_list)
 
@@ -1991,7 +1991,7 @@ def jobs_cron_ticks(
         to_name(time_zone, "time_zone"),
         after_ms,
         _values.to_count(count, "count"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_jobs_tick_list)
 
@@ -2024,7 +2024,7 @@ def jobs_hook_set(
         to_wait_ns(backoff, "backoff"),
         to_nanoseconds(attempt_timeout, "attempt_timeout"),
         to_nanoseconds(retention, "retention"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -2041,7 +2041,7 @@ def jobs_hook_remove(
         node._native,
         to_name(kind, "kind"),
         to_name(name, "name"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -2054,7 +2054,7 @@ def jobs_hooks(
     submit = partial(
         _native.jobs_hooks,
         node._native,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_jobs_hook_info_list)
 
@@ -2109,7 +2109,7 @@ def jobs_work(
         step_cancel_grace,
         confines,
         allow,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _native.take_jobs_worker)
 
@@ -2126,7 +2126,7 @@ def jobs_worker_result(
         jobs_worker,
         to_number(token, "token"),
         to_name(id, "id"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_jobs_value)
 
@@ -2145,7 +2145,7 @@ def store_restore(
         to_name(name, "name"),
         to_name(backup, "backup"),
         "" if new_name is None else to_name(new_name, "new_name"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_restored)
 
@@ -2164,7 +2164,7 @@ def event_log_restore(
         to_name(name, "name"),
         to_name(backup, "backup"),
         "" if new_name is None else to_name(new_name, "new_name"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_restored)
 
@@ -2221,7 +2221,7 @@ def scope_submit(
         _values.to_texts(secrets, "secrets"),
         _values.to_texts(paths, "paths"),
         confined,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_scope_job)
 
@@ -2264,7 +2264,7 @@ def scope_supervise(
         where,
         settings,
         payloads,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_scope_group)
 
@@ -2291,7 +2291,7 @@ def scope_replica_group(
         "" if spread is None else to_name(spread, "spread"),
         volatile,
         to_name(where, "where"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_scope_group)
 
@@ -2318,7 +2318,7 @@ def scope_standby_group(
         "" if spread is None else to_name(spread, "spread"),
         volatile,
         to_name(where, "where"),
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_scope_group)
 
@@ -2347,7 +2347,7 @@ def scope_fork_group(
         volatile,
         to_name(where, "where"),
         parent_life,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_scope_group)
 
@@ -2360,7 +2360,7 @@ def upgrade_hold(
     submit = partial(
         _native.upgrade_hold,
         node._native,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -2373,7 +2373,7 @@ def upgrade_finish(
     submit = partial(
         _native.upgrade_finish,
         node._native,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
 
@@ -2386,6 +2386,6 @@ def upgrade_status(
     submit = partial(
         _native.upgrade_status,
         node._native,
-        to_nanoseconds(timeout, "timeout"),
+        to_nanoseconds(timeout),
     )
     return Call(submit, read_upgrade_state)

@@ -348,7 +348,7 @@ class Machine:
     def next(self, queue: Queue | None, tag: int, /) -> Op: ...
 
 class Watch:
-    def next(self, queue: Queue | None, tag: int, /) -> Op: ...
+    def next(self, timeout_ns: int, queue: Queue | None, tag: int, /) -> Op: ...
     def close(self) -> None: ...
 
 class Txn:
@@ -3134,7 +3134,7 @@ def rpc_drain(
     node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Closes all services of this node and waits for the running calls of other nodes, with a default
-    grace period of 2 s. Call it before `aspen_node_close`."""
+    grace period of 2 s. `aspen_node_close` does so too, if there are such calls."""
 
 class Scope:
     """Owns jobs and daemons. Closing or freeing it ends them, without waiting."""

@@ -52,10 +52,24 @@ struct ItemIterator {
     Py_RETURN_NONE;
   }
 
+  // Py_VISIT uses the names of the last two.
+  static int traverse(PyObject* self, visitproc visit, void* arg) {
+    Py_VISIT(Py_TYPE(self));
+    Py_VISIT(of(self).items);
+    Py_VISIT(of(self).popleft);
+    return 0;
+  }
+
+  static int clear(PyObject* self) {
+    Py_CLEAR(of(self).items);
+    Py_CLEAR(of(self).popleft);
+    return 0;
+  }
+
   static void destroy(PyObject* self) {
     PyTypeObject* type = Py_TYPE(self);
-    Py_XDECREF(of(self).items);
-    Py_XDECREF(of(self).popleft);
+    PyObject_GC_UnTrack(self);
+    clear(self);
     type->tp_free(self);
     Py_DECREF(type);
   }
@@ -68,11 +82,13 @@ void bind_item_iterator(py::module_& module) {
   ItemIterator::closed_name = PyUnicode_InternFromString("closed");
   if (PyErr_Occurred() != nullptr) throw py::error_already_set();
   static std::array<PyMethodDef, 2> methods = {{{"_offer", ItemIterator::offer, METH_VARARGS, nullptr}}};
-  std::array<PyType_Slot, 4> slots = {{{Py_tp_iternext, reinterpret_cast<void*>(ItemIterator::next)},
+  std::array<PyType_Slot, 6> slots = {{{Py_tp_iternext, reinterpret_cast<void*>(ItemIterator::next)},
                                        {Py_tp_dealloc, reinterpret_cast<void*>(ItemIterator::destroy)},
+                                       {Py_tp_traverse, reinterpret_cast<void*>(ItemIterator::traverse)},
+                                       {Py_tp_clear, reinterpret_cast<void*>(ItemIterator::clear)},
                                        {Py_tp_methods, methods.data()}}};
   PyType_Spec spec{"aspen._native.ItemIterator", sizeof(ItemIterator), 0,
-                   Py_TPFLAGS_DEFAULT | Py_TPFLAGS_BASETYPE, slots.data()};
+                   Py_TPFLAGS_DEFAULT | Py_TPFLAGS_BASETYPE | Py_TPFLAGS_HAVE_GC, slots.data()};
   PyObject* type = PyType_FromSpec(&spec);
   if (type == nullptr) throw py::error_already_set();
   module.attr("ItemIterator") = py::reinterpret_steal<py::object>(type);

@@ -35,7 +35,7 @@ py::list events(const Op& op) {
 
 void bind_watch(py::module_& module, py::class_<Node>& node, py::class_<Op>& op) {
   py::class_<Watch>(module, "Watch")
-      .def("next", plain_operation<Watch>(C_FUNCTION(aspen_watch_next)))
+      .def("next", plain_operation<Watch, int64_t>(C_FUNCTION(aspen_watch_next_within)))
       .def("close", &Watch::close);
   op.def("take_watch", take_watch).def("events", events);
   node.def("watch",

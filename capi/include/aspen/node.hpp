@@ -69,7 +69,7 @@ struct TicketOptions {
 };
 
 // The store's operations are in store.hpp, and the other ones in operations_gen.hpp. Copies share one node,
-// which closes with the last of them.
+// which closes with the last of them. With the defaults of 0.5, a Server counts as a copy.
 //
 // Thread safety: full.
 class Node : public detail::StoreOperations {
@@ -119,7 +119,7 @@ class Node : public detail::StoreOperations {
       return aspen_ticket_new(handle(), &c, nullptr, 0, op);
     });
   }
-  // Moves its daemons to other hosts and leaves. Later operations fail with kShutdown.
+  // Drains its services, moves its daemons to other hosts and leaves. Later operations fail with kShutdown.
   Op<> close() const {
     return detail::start(
         [&](detail::Arguments&, aspen_op_t** op) { return aspen_node_close(handle(), nullptr, 0, op); });
@@ -136,8 +136,8 @@ class Node : public detail::StoreOperations {
     method_options.inherit_lifetime |= by_default != nullptr && std::string_view(by_default) == "true";
     const char* abandoned = aspen_node_default(handle(), "abandoned_streams");
     const bool stops_reads = abandoned == nullptr || std::string_view(abandoned) == "release";
-    return detail::run_server([&] { return rpc_serve(name, names, options); },
-                              detail::ServiceDispatcher{std::move(methods), method_options, stops_reads});
+    return run_server([&] { return rpc_serve(name, names, options); },
+                      detail::ServiceDispatcher{std::move(methods), method_options, stops_reads});
   }
 
   // Hosts a kind of actors. When the host is closed, running calls end and further ones go to other hosts.
@@ -147,7 +147,7 @@ class Node : public detail::StoreOperations {
     const char* by_default = aspen_node_default(handle(), "lossy_values");
     if (options.lossy_values.empty() && by_default != nullptr) options.lossy_values = by_default;
     detail::ActorDispatcher dispatcher(kind, std::move(create), options);
-    return detail::run_server([&] { return actor_register(kind, options); }, std::move(dispatcher));
+    return run_server([&] { return actor_register(kind, options); }, std::move(dispatcher));
   }
   template <class Kind>
   Server host_actors(std::string_view kind, const ActorRegisterOptions& options = {}) const {
@@ -158,8 +158,8 @@ class Node : public detail::StoreOperations {
   // daemons move to other hosts.
   Server host(std::string_view kind, DaemonFactory create, DaemonRegisterOptions options = {}) const {
     options.stream_restore = true;
-    Server server = detail::run_server([&] { return daemon_register(kind, options); },
-                                       detail::DaemonDispatcher(std::move(create)));
+    Server server = run_server([&] { return daemon_register(kind, options); },
+                               detail::DaemonDispatcher(std::move(create)));
     const char* at_exit = aspen_node_default(handle(), "hosts_at_exit");
     if (at_exit != nullptr && std::string_view(at_exit) == "close") detail::ExitCloser::add(server);
     return server;
@@ -176,8 +176,7 @@ class Node : public detail::StoreOperations {
     auto run = [handler = std::move(handler)](Job& job) mutable {
       return detail::returned_body([&] { return handler(job); });
     };
-    return detail::run_server([&] { return jobs_work(kind, options); },
-                              detail::JobDispatcher<Job>{std::move(run)});
+    return run_server([&] { return jobs_work(kind, options); }, detail::JobDispatcher<Job>{std::move(run)});
   }
   // Like work, with `handler(Workflow&)`.
   template <class Handler>
@@ -186,8 +185,8 @@ class Node : public detail::StoreOperations {
     const char* replay_always = std::getenv("ASPEN_REPLAY_ALWAYS");
     if (replay_always != nullptr && std::string_view(replay_always) == "1") options.replay_always = true;
     auto run = [handler = std::move(handler)](Workflow& flow) mutable { return flow.run(handler); };
-    return detail::run_server([&] { return jobs_work(kind, options); },
-                              detail::JobDispatcher<Workflow>{std::move(run)});
+    return run_server([&] { return jobs_work(kind, options); },
+                      detail::JobDispatcher<Workflow>{std::move(run)});
   }
 
   // Takes a queue's items, up to options.count_max at once. Returning acknowledges the item, and an exception
@@ -206,7 +205,7 @@ class Node : public detail::StoreOperations {
         }
       });
     };
-    return detail::run_server([&] { return queue_work(queue, options); }, std::move(dispatch));
+    return run_server([&] { return queue_work(queue, options); }, std::move(dispatch));
   }
 
   // Takes part in a Raft group, as aspen_group_open does, with a machine that is empty and outlives the
@@ -229,6 +228,14 @@ class Node : public detail::StoreOperations {
   static uint64_t group_number(const std::string& name) { return aspen_group_number(name.c_str()); }
 
  private:
+  template <class Open, class Dispatch>
+  Server run_server(Open open, Dispatch dispatch) const {
+    Server server = detail::run_server(std::move(open), std::move(dispatch));
+    const char* keeps = aspen_node_default(handle(), "server_keeps_node");
+    if (keeps != nullptr && std::string_view(keeps) == "true") server.node_ = shared_handle();
+    return server;
+  }
+
   template <typename Open>
   Server replicate_by(uint64_t group, StateMachine& machine, const KvOptions& options,
                       Open open_group) const {

@@ -11,7 +11,7 @@
 namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 
 // Resumes the coroutines of one thread when their operations complete. Task::get runs it. A program with an
-// event loop of its own calls poll() whenever fd() is readable.
+// event loop of its own calls poll() whenever fd() is readable, with a level or an edge trigger.
 class Loop {
  public:
   static Loop& current() {
@@ -46,6 +46,12 @@ class Loop {
       }
     }
   }
+  template <class Rep, class Period>
+  void poll(std::chrono::duration<Rep, Period> timeout) {
+    poll(detail::saturated(timeout));
+  }
+  // From any thread: ends the wait of poll(), or of the next one.
+  void wake() const { aspen_cq_post(queue_.handle(), 0); }
 
   // Awaits the completion of an operation. Its coroutine may be destroyed meanwhile.
   class Completion {
@@ -134,6 +140,10 @@ class Pending : public Handle<aspen_op_t, aspen_op_free> {
     const int64_t timeout_ns = timeout == kForever ? -1 : std::max<int64_t>(timeout.count(), 0);
     return handle() == nullptr || aspen_op_wait(handle(), timeout_ns) == ASPEN_OK;
   }
+  template <class Rep, class Period>
+  bool wait_for(std::chrono::duration<Rep, Period> timeout) const {
+    return wait_for(saturated(timeout));
+  }
   // From any thread. It still completes: with kCancelled or, if this came too late, with its result.
   void cancel() const { aspen_op_cancel(handle()); }
   // `co_await op.completion()` does not throw the operation's error; read op.result() after it.
@@ -177,7 +187,8 @@ constexpr void allow_awaiting_a_temporary() {
 }  // namespace detail
 
 // An operation that is under way. get() and co_await give its value or throw its Error; result() gives
-// either. A handle, such as a Node, is given only once. Destroying an Op cancels it.
+// either. A handle, such as a Node, is given only once. Destroying an Op cancels it. A read of a stream then
+// leaves its items to the next one, unless done(), wait_for() or an await had shown it to be complete.
 template <class T = void>
 class [[nodiscard("destroying an Op cancels it; call get(), or co_await it")]] Op : public detail::Pending {
  public:

@@ -5204,7 +5204,10 @@ class BusSubscription : public detail::Handle<aspen_bus_subscription_t, aspen_bu
   using Handle::Handle;
 
   // Idempotent, and safe from any thread. The destructor closes too.
-  void close() const { aspen_bus_subscription_close(handle()); }
+  void close() const {
+    discard_unread();
+    aspen_bus_subscription_close(handle());
+  }
 
   // Waits for events, also through outages of the back end. An empty batch is the end of the stream.
   // Errors: COMPACTED, NOT_FOUND.
@@ -5267,7 +5270,10 @@ class Subscription : public detail::Handle<aspen_subscription_t, aspen_subscript
   using Handle::Handle;
 
   // Idempotent, and safe from any thread. The destructor closes too.
-  void close() const { aspen_subscription_close(handle()); }
+  void close() const {
+    discard_unread();
+    aspen_subscription_close(handle());
+  }
 
   // Acknowledges the previous batch and waits for messages. An empty batch is the end of the stream.
   // Errors: BACKPRESSURE.
@@ -5327,7 +5333,10 @@ class CollectionFeed : public detail::Handle<aspen_collection_feed_t, aspen_coll
   using Handle::Handle;
 
   // Idempotent, and safe from any thread. The destructor closes too.
-  void close() const { aspen_collection_feed_close(handle()); }
+  void close() const {
+    discard_unread();
+    aspen_collection_feed_close(handle());
+  }
 
   // Returns the revision of a feed's items, without asking a member.
   Op<CollectionFeedInfo> describe(const Options& options = {}) const {
@@ -5432,7 +5441,10 @@ class LogReader : public detail::Handle<aspen_log_reader_t, aspen_log_reader_fre
   using Handle::Handle;
 
   // Idempotent, and safe from any thread. The destructor closes too.
-  void close() const { aspen_log_reader_close(handle()); }
+  void close() const {
+    discard_unread();
+    aspen_log_reader_close(handle());
+  }
 
   // Waits for the next records. After COMPACTED, aspen_op_revision is the oldest offset that is kept. An
   // empty batch is the end of the stream. Errors: COMPACTED, CORRUPT, NOT_FOUND.
@@ -5456,7 +5468,10 @@ class DaemonExits : public detail::Handle<aspen_daemon_exits_t, aspen_daemon_exi
   using Handle::Handle;
 
   // Idempotent, and safe from any thread. The destructor closes too.
-  void close() const { aspen_daemon_exits_close(handle()); }
+  void close() const {
+    discard_unread();
+    aspen_daemon_exits_close(handle());
+  }
 
   // Waits for exits. The last one has the reason `stopped`. An empty batch is the end of the stream.
   Op<std::vector<DaemonExit>> next(const FleetOptions& options = {}) const {
@@ -5600,7 +5615,10 @@ class FoldWatch : public detail::Handle<aspen_fold_watch_t, aspen_fold_watch_fre
   using Handle::Handle;
 
   // Idempotent, and safe from any thread. The destructor closes too.
-  void close() const { aspen_fold_watch_close(handle()); }
+  void close() const {
+    discard_unread();
+    aspen_fold_watch_close(handle());
+  }
 
   // Returns the current state first, and then waits for one that differs from the last. An empty batch is
   // the end of the stream. Errors: REMOTE_ERROR, LIMIT_EXCEEDED.
@@ -5624,7 +5642,10 @@ class ModelWatch : public detail::Handle<aspen_model_watch_t, aspen_model_watch_
   using Handle::Handle;
 
   // Idempotent, and safe from any thread. The destructor closes too.
-  void close() const { aspen_model_watch_close(handle()); }
+  void close() const {
+    discard_unread();
+    aspen_model_watch_close(handle());
+  }
 
   // Returns, once, the items that matched when the watch was opened.
   Op<std::vector<ModelItem>> snapshot(const Options& options = {}) const {
@@ -5965,7 +5986,10 @@ class LeaderWatch : public detail::Handle<aspen_leader_watch_t, aspen_leader_wat
   using Handle::Handle;
 
   // Idempotent, and safe from any thread. The destructor closes too.
-  void close() const { aspen_leader_watch_close(handle()); }
+  void close() const {
+    discard_unread();
+    aspen_leader_watch_close(handle());
+  }
 
   // Delivers the current leader, if there is one, and then each new one. A slow reader skips older ones. An
   // empty batch is the end of the stream.
@@ -6012,7 +6036,10 @@ class MeshWatch : public detail::Handle<aspen_mesh_watch_t, aspen_mesh_watch_fre
   using Handle::Handle;
 
   // Idempotent, and safe from any thread. The destructor closes too.
-  void close() const { aspen_mesh_watch_close(handle()); }
+  void close() const {
+    discard_unread();
+    aspen_mesh_watch_close(handle());
+  }
 
   // Waits for peers that changed. A reader that is behind gets only the latest state of each. An empty
   // batch is the end of the stream.
@@ -6036,7 +6063,10 @@ class ConnectionWatch : public detail::Handle<aspen_connection_watch_t, aspen_co
   using Handle::Handle;
 
   // Idempotent, and safe from any thread. The destructor closes too.
-  void close() const { aspen_connection_watch_close(handle()); }
+  void close() const {
+    discard_unread();
+    aspen_connection_watch_close(handle());
+  }
 
   // Waits for events. They alternate, starting with a loss, which may have begun before the watch. An empty
   // batch is the end of the stream.
@@ -6060,7 +6090,10 @@ class PluginStream : public detail::Handle<aspen_plugin_stream_t, aspen_plugin_s
   using Handle::Handle;
 
   // Idempotent, and safe from any thread. The destructor closes too.
-  void close() const { aspen_plugin_stream_close(handle()); }
+  void close() const {
+    discard_unread();
+    aspen_plugin_stream_close(handle());
+  }
 
   // Waits for parts of the reply. A failure of the method is reported after the parts sent before it. An
   // empty batch is the end of the stream. Errors: BAD_REQUEST, REMOTE_ERROR.
@@ -6133,7 +6166,10 @@ class RegistryWatch : public detail::Handle<aspen_registry_watch_t, aspen_regist
   using Handle::Handle;
 
   // Idempotent, and safe from any thread. The destructor closes too.
-  void close() const { aspen_registry_watch_close(handle()); }
+  void close() const {
+    discard_unread();
+    aspen_registry_watch_close(handle());
+  }
 
   // Waits for endpoints that were added, changed or removed. An empty batch is the end of the stream.
   // Errors: COMPACTED.
@@ -6157,7 +6193,10 @@ class RpcStream : public detail::Handle<aspen_rpc_stream_t, aspen_rpc_stream_fre
   using Handle::Handle;
 
   // Idempotent, and safe from any thread. The destructor closes too.
-  void close() const { aspen_rpc_stream_close(handle()); }
+  void close() const {
+    discard_unread();
+    aspen_rpc_stream_close(handle());
+  }
 
   // Sends one part of the request, and waits while the handler is behind. After a timeout the part stays
   // queued. An invalid part fails the call. Once the call has ended the result is its error, or CANCELLED
@@ -8553,7 +8592,7 @@ class ModuleOperations {
   }
 
   // Closes all services of this node and waits for the running calls of other nodes, with a default grace
-  // period of 2 s. Call it before `aspen_node_close`.
+  // period of 2 s. `aspen_node_close` does so too, if there are such calls.
   Op<> rpc_drain(const Options& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::rpc_options(in, options);
@@ -8691,6 +8730,7 @@ class ModuleOperations {
 
  protected:
   explicit ModuleOperations(std::shared_ptr<aspen_node_t> node) : node_(std::move(node)) {}
+  const std::shared_ptr<aspen_node_t>& shared_handle() const { return node_; }
 
  private:
   std::shared_ptr<aspen_node_t> node_;

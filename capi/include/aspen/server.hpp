@@ -34,6 +34,10 @@ class Cancellable {
     std::condition_variable_any().wait_for(lock, token_, std::min(timeout, century), [] { return false; });
     return cancelled();
   }
+  template <class Rep, class Period>
+  bool wait_cancelled(std::chrono::duration<Rep, Period> timeout) const {
+    return wait_cancelled(detail::saturated(timeout));
+  }
 
  private:
   std::stop_token token_;
@@ -279,6 +283,8 @@ class ExitCloser;
 
 }  // namespace detail
 
+class Node;
+
 // A service, a daemon host, a worker or a state machine that is running. Destroying it closes it and waits
 // for its handlers, so they may use whatever was declared before it.
 //
@@ -291,10 +297,12 @@ class [[nodiscard("destroying a Server stops it; keep it in a variable")]] Serve
     receiver->start(std::move(run));
     receiver_ = receiver.get();
   }
-  Server(Server&& other) noexcept : receiver_(std::exchange(other.receiver_, nullptr)) {}
+  Server(Server&& other) noexcept
+      : receiver_(std::exchange(other.receiver_, nullptr)), node_(std::move(other.node_)) {}
   Server& operator=(Server&& other) noexcept {
     Server replaced(std::move(other));
     std::swap(receiver_, replaced.receiver_);
+    std::swap(node_, replaced.node_);
     return *this;
   }
   ~Server() {
@@ -308,9 +316,11 @@ class [[nodiscard("destroying a Server stops it; keep it in a variable")]] Serve
 
  private:
   friend class detail::ExitCloser;
+  friend class Node;
 
   // Not a unique_ptr, whose destructor clears it: a handler may call exit() while main() is entering wait().
   detail::Receiver* receiver_ = nullptr;
+  std::shared_ptr<aspen_node_t> node_;  // if it keeps its node open
 };
 
 namespace detail {

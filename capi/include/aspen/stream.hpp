@@ -1,12 +1,22 @@
 // What arrives in batches, as a range of single items.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <iterator>
 
 #include "op.hpp"
 
 namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
+
+namespace detail {
+
+// Waits for a read. True if the loop over its stream is over.
+inline bool has_ended(const Pending& read) {
+  return read.wait_for(kForever) && aspen_op_ended(read.handle()) != 0;
+}
+
+}  // namespace detail
 
 // An input range that waits for each item. A loop that is left early loses nothing: the next one continues
 // after the last item that was looked at. Coroutines await the source's next() instead, which gives a batch
@@ -17,19 +27,33 @@ namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
 template <class Source, class Item>
 class Stream {
  public:
-  // The next item, or nothing at the end. Throws kDeadlineExceeded after `timeout` (0: none).
+  // The next item, or nothing at the end. Throws kDeadlineExceeded after `timeout`. As in all options, 0 is
+  // none; 1 ns gives only what has arrived.
   std::optional<Item> read(Duration timeout = {}) {
+    Source& source = static_cast<Source&>(*this);
+    if (discards_ && *discards_) position_ = batch_.size();
+    if constexpr (requires { source.next({.timeout = timeout}); }) {
+      // The library knows whether the node's defaults take a negative timeout for one that has passed.
+      if (timeout < Duration::zero() && position_ < batch_.size()) {
+        const auto refused = source.next({.timeout = timeout}).result();
+        if (refused.error().code == Code::kDeadlineExceeded) throw refused.error();
+      }
+    }
     if (position_ == batch_.size()) {
-      Source& source = static_cast<Source&>(*this);
       if constexpr (requires { source.fetch(timeout); }) {
         batch_ = source.fetch(timeout);
       } else {
-        batch_ = source.next({.timeout = timeout}).get();
+        const Op<std::vector<Item>> op = source.next({.timeout = timeout});
+        batch_ = detail::has_ended(op) ? std::vector<Item>() : op.get();
       }
       position_ = 0;
     }
     if (batch_.empty()) return std::nullopt;
     return std::move(batch_[position_++]);
+  }
+  template <class Rep, class Period>
+  std::optional<Item> read(std::chrono::duration<Rep, Period> timeout) {
+    return read(detail::saturated(timeout));
   }
 
   // Reads when it is looked at, not when it is advanced, so std::views::take(n) does not wait for item n + 1.
@@ -64,9 +88,16 @@ class Stream {
   Iterator begin() { return Iterator(*this); }
   std::default_sentinel_t end() const { return {}; }
 
+ protected:
+  // At a close, from any thread.
+  void discard_unread() const {
+    if (discards_) *discards_ = true;
+  }
+
  private:
   std::vector<Item> batch_;
   size_t position_ = 0;
+  std::shared_ptr<std::atomic<bool>> discards_ = std::make_shared<std::atomic<bool>>(false);
 };
 
 // The items of all pages of a list such as Node::blob_list, which goes on after the last item's name:

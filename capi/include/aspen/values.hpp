@@ -23,6 +23,14 @@ inline constexpr Duration kForever = Duration::max();
 namespace detail {
 template <class T>
 inline constexpr bool kExtendsOptions = false;
+
+// A duration of any unit, without the overflow of a conversion, as of std::chrono::seconds::max().
+template <class Rep, class Period>
+constexpr Duration saturated(std::chrono::duration<Rep, Period> duration) {
+  const std::chrono::duration<double, std::nano> exact = duration;
+  if (exact >= kForever) return kForever;
+  return exact <= Duration::min() ? Duration::min() : std::chrono::ceil<Duration>(duration);
+}
 }  // namespace detail
 
 // The options of an operation that has no others.

@@ -1,8 +1,6 @@
 // The changes of a range of keys, as they happen.
 #pragma once
 
-#include <atomic>
-
 #include "store_types.hpp"
 #include "stream.hpp"
 
@@ -56,38 +54,32 @@ class Watch : public detail::Handle<aspen_watch_t, aspen_watch_free>, public Str
 
   // The revision before the first that is delivered.
   uint64_t opened_at() const { return opened_at_; }
-  // One at a time. Cancelling it loses nothing.
-  Op<WatchBatch> next() const {
-    return detail::start(
-        [&](detail::Arguments&, aspen_op_t** op) { return aspen_watch_next(handle(), nullptr, 0, op); });
+  // One at a time. Cancelling or destroying it loses nothing.
+  Op<WatchBatch> next(const Options& options = {}) const {
+    return detail::start([&](detail::Arguments&, aspen_op_t** op) {
+      return aspen_watch_next_within(handle(), options.timeout.count(), nullptr, 0, op);
+    });
   }
   // From any thread. Ends the range; a next() that waits fails with kCancelled.
-  void close() const {
-    if (closed_) *closed_ = true;
-    aspen_watch_close(handle());
-  }
+  void close() const { aspen_watch_close(handle()); }
 
  private:
   friend Stream;
 
+  // Progress marks have no events, and do not renew the timeout.
   std::vector<WatchEvent> fetch(Duration timeout) const {
     const auto began = std::chrono::steady_clock::now();
-    for (;;) {
-      const Op<WatchBatch> op = next();
-      const bool late =
-          timeout != Duration::zero() && !op.wait_for(timeout - (std::chrono::steady_clock::now() - began));
-      if (late) op.cancel();
-      Result<WatchBatch> batch = op.result();
-      if (!batch && closed_ && *closed_) return {};
-      if (late && (batch ? batch->events.empty() : batch.error().code == Code::kCancelled)) {
-        throw Error(Code::kDeadlineExceeded, "no key of the watch changed within the timeout");
-      }
-      if (!batch->events.empty()) return std::move(batch->events);
+    if (timeout < Duration::zero()) throw Error(Code::kDeadlineExceeded, "the timeout has passed already");
+    for (Duration left = timeout;;) {
+      const Op<WatchBatch> op = next({.timeout = left});
+      if (detail::has_ended(op)) return {};
+      if (WatchBatch batch = op.get(); !batch.events.empty()) return std::move(batch.events);
+      if (timeout > Duration::zero())
+        left = std::max<Duration>(timeout - (std::chrono::steady_clock::now() - began), Duration(1));
     }
   }
 
   uint64_t opened_at_;
-  std::unique_ptr<std::atomic<bool>> closed_ = std::make_unique<std::atomic<bool>>(false);
 };
 
 template <>

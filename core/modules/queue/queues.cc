@@ -136,6 +136,11 @@ module::Ordered<> Queues::nack(const std::string& name, const std::vector<std::s
   };
 }
 
+void Queues::give_back(const std::string& name, const std::vector<std::string>& receipts) {
+  // It is sent without being awaited.
+  if (!receipts.empty()) std::ignore = nack(name, receipts, queue::Action::release, {}, 0);
+}
+
 rt::Task<Result<>> Queues::configure(rt::Cx& cx, std::string name, queue::TakeOptions options) {
   if (options.retry_for == 0 && options.dead_keys.empty()) co_return Result<>();
   queue::Configure settings{options.retry_for};

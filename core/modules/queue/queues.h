@@ -73,6 +73,8 @@ class Queues final : public module::Module, public module::Inspected {
   module::Ordered<> ack(const std::string& name, const std::vector<std::string>& receipts);
   module::Ordered<> nack(const std::string& name, const std::vector<std::string>& receipts,
                          queue::Action action, std::string reason, DurationNs delay);
+  // Returns items that the program never saw. That uses no attempt.
+  void give_back(const std::string& name, const std::vector<std::string>& receipts);
 
   rt::Task<Result<uint64_t>> work(rt::Cx& cx, std::string name, queue::TakeOptions options);
   rt::Task<Result<Items>> next_items(rt::Cx& cx, uint64_t worker);

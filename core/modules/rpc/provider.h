@@ -78,6 +78,7 @@ class Provider {
   // Parts of the request: an empty list at its end, nothing if the handler must wait. Errors: as
   // has_credit().
   Result<std::optional<std::vector<Body>>> take_parts(uint64_t service, uint64_t call);
+  bool is_running(uint64_t service, uint64_t call) { return find_running(service, call) != nullptr; }
   // As in Rpc.
   Result<const crypto::Membership*> caller_of(uint64_t service, uint64_t call);
 

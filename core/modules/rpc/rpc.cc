@@ -92,6 +92,10 @@ class RpcModule final : public Rpc, public module::Inspected {
   rt::Task<Result<std::vector<Body>>> receive(rt::Cx& cx, uint64_t service, uint64_t call) override {
     return server_.receive(cx, service, call);
   }
+  bool has_callers() override { return server_.provider().has_calls_except_from(identity_.id()); }
+  bool is_running(uint64_t service, uint64_t call) override {
+    return server_.provider().is_running(service, call);
+  }
   rt::Task<Result<std::vector<AllowedPrefix>>> caller_prefixes(rt::Cx& /*cx*/, uint64_t service,
                                                                uint64_t call,
                                                                std::string permission) override {

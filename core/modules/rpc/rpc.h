@@ -60,6 +60,10 @@ class Rpc : public module::Module {
   virtual rt::Task<Result<std::vector<Request>>> next_requests(rt::Cx& cx, uint64_t service) = 0;
   // Waits for parts of a request; empty at its end. Errors: CANCELLED once the call has ended.
   virtual rt::Task<Result<std::vector<Body>>> receive(rt::Cx& cx, uint64_t service, uint64_t call) = 0;
+  // Whether drain() would have to wait for a call.
+  virtual bool has_callers() = 0;
+  // False once the call has ended.
+  virtual bool is_running(uint64_t service, uint64_t call) = 0;
   // Where the caller's ticket has the permission of that name. Errors: INVALID_ARGUMENT; as receive().
   virtual rt::Task<Result<std::vector<AllowedPrefix>>> caller_prefixes(rt::Cx& cx, uint64_t service,
                                                                        uint64_t call,

@@ -1,7 +1,7 @@
 // Runs the generated operations (api_gen.js) with a caller's options.
 'use strict';
 
-const { checkOptions, nanoseconds, run, text } = require('../call.js');
+const { checkOptions, run, text, timeoutNanoseconds } = require('../call.js');
 const { isSignal } = require('./realm.js');
 
 /** @import { CallOptions, Interceptor } from '../index.js' */
@@ -43,7 +43,7 @@ function knownOptions(options, ...names) {
  */
 function invoke(operation, handle, options, ...args) {
   const { timeoutMs, signal } = knownOptions(options);
-  const timeoutNs = nanoseconds(timeoutMs, 'timeoutMs');
+  const timeoutNs = timeoutNanoseconds(handle, timeoutMs);
   return run((/** @type {number} */ tag) => operation(handle, tag, timeoutNs, ...args), signal);
 }
 

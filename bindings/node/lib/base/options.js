@@ -1,5 +1,7 @@
-// Warns about misspelt options of the store's functions. Throwing would break programs that pass extra properties.
+// Finds misspelt options of the store's functions. Older defaults only warn, because programs pass extra properties.
 'use strict';
+
+const { isSignal } = require('./realm.js');
 
 const WARNINGS_MAX = 1000;
 
@@ -47,22 +49,32 @@ const KNOWN = {
 /** @type {Set<string>} */
 const warned = new Set();
 
+/** @type {(rules: { wideWrites: string }, message: string) => void} */
+function refuseOrWarn(rules, message) {
+  if (rules.wideWrites === 'refuse') throw new TypeError(message);
+  if (warned.has(message) || warned.size >= WARNINGS_MAX) return;
+  warned.add(message);
+  process.emitWarning(message, 'AspenWarning', 'ASPEN_UNKNOWN_OPTION');
+}
+
 /**
- * Warns once per function and option. The option's value is never printed.
+ * Throws, or warns once per function and option. The option's value is never printed.
+ * @param {{ wideWrites: string }} rules
  * @param {string} where the function's name
  * @param {unknown} options
  * @param {keyof typeof KNOWN} kind
  */
-function warnUnknown(where, options, kind = 'call') {
+function checkKnown(rules, where, options, kind = 'call') {
   if (typeof options !== 'object' || options === null) return;
+  if (isSignal(options)) refuseOrWarn(rules, `${where}: pass the signal as an option: { signal }`);
   for (const name of Object.keys(options)) {
-    if (KNOWN[kind].includes(name)) continue;
-    const shown = name.slice(0, 40).replace(/\p{Cc}/gu, '?');
-    const message = `${where}: unknown option "${shown}"; the options are ${KNOWN[kind].join(', ')}`;
-    if (warned.has(message) || warned.size >= WARNINGS_MAX) continue;
-    warned.add(message);
-    process.emitWarning(message, 'AspenWarning', 'ASPEN_UNKNOWN_OPTION');
+    if (!KNOWN[kind].includes(name)) {
+      const shown = name.slice(0, 40).replace(/\p{Cc}/gu, '?');
+      refuseOrWarn(rules, `${where}: unknown option "${shown}"; the options are ${KNOWN[kind].join(', ')}`);
+    } else if (name === 'fence' && Reflect.get(options, name) === undefined) {
+      refuseOrWarn(rules, `${where}: fence is undefined; leave it out for an unfenced write`);
+    }
   }
 }
 
-module.exports = { warnUnknown };
+module.exports = { checkKnown };

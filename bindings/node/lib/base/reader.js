@@ -1,12 +1,15 @@
 // Hands out the engine's batches one item at a time. See types/handle.d.ts.
 'use strict';
 
-const { checkSignal } = require('../call.js');
+const { checkSignal, readTimeoutMs } = require('../call.js');
 const { AspenError } = require('../error.js');
 const { knownOptions } = require('./operation.js');
 
 /** @import { CallOptions } from '../index.js' */
 /** @import { Owner } from './operation.js' */
+
+const WAITING = 'another next() is waiting, and gets the next item even if it has lost a race; await it first, ' +
+  'or limit it with timeoutMs or signal';
 
 /** @template T */
 class Reader {
@@ -39,11 +42,12 @@ class Reader {
   async next(options) {
     const { timeoutMs, signal = this.#signal } = knownOptions(options);
     checkSignal(signal);
+    const limitMs = readTimeoutMs(this.#owner.handle, timeoutMs);
     if (this.#unread.length === 0 && !this.#ended) {
-      if (this.#waiting) throw AspenError.local('INVALID_ARGUMENT', 'another next() is waiting; await it first');
+      if (this.#waiting) throw AspenError.local('INVALID_ARGUMENT', WAITING);
       this.#waiting = true;
       try {
-        this.#unread = (await this.#fetch({ timeoutMs, signal })).reverse();
+        this.#unread = (await this.#fetch({ timeoutMs: limitMs, signal })).reverse();
       } catch (error) {
         if (!this.#ended) throw error;
       } finally {

@@ -10,6 +10,7 @@ const { encodeValue } = require('../jobs/job_attempt.js');
 const { sending } = require('../monitoring/interceptors.js');
 const { knownOptions, tagList } = require('../base/operation.js');
 const { PARTY, relate } = require('../base/party.js');
+const { rulesOf } = require('../base/handle_rules.js');
 const { Reader } = require('../base/reader.js');
 const { positive } = require('../base/values.js');
 
@@ -250,8 +251,9 @@ class Supervised {
   /** @type {aspen.Supervised['exits']} */
   async exits(options) {
     const exits = await named.daemonExitsOpen(this.#node(), this.name, options, { life: lifeOf(this) });
+    const { handle } = this.#owner;
     return new Reader(
-      this.#owner,
+      rulesOf(handle).uniformEndings ? { handle, closed: false } : this.#owner,  // a closed node is not the last exit
       (read) => named.daemonExitsNext(exits, read),
       () => api.daemonExitsClose(exits),
       options?.signal);

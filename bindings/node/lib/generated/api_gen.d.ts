@@ -3761,7 +3761,7 @@ export function serviceDrainWithin(
 ): Promise<void>;
 
 /** Closes all services of this node and waits for the running calls of other nodes, with a default grace
- * period of 2 s. Call it before `aspen_node_close`. */
+ * period of 2 s. `aspen_node_close` does so too, if there are such calls. */
 export function rpcDrain(
   node: NodeHandle, tag: number, timeoutNs: number,
 ): Promise<void>;

@@ -2,6 +2,10 @@
 'use strict';
 
 const native = /** @type {Record<string, Function>} */ (require('../native.js'));
+const { inheritRules } = require('../base/handle_rules.js');
+
+/** @type {(opening: Promise<object>, from: unknown) => Promise<object>} */
+const opened = (opening, from) => opening.then((handle) => inheritRules(handle, from));
 
 /** @param {unknown[]} flat */
 function readActorWorkList(flat) {
@@ -89,7 +93,8 @@ exports.ACTOR_EFFECT_TELL = 3;
 exports.ACTOR_EFFECT_SET_TIMER = 4;
 exports.ACTOR_EFFECT_CANCEL_TIMER = 5;
 exports.actorHostClose = native.actorHostClose;
-exports.actorRegister = native.actorRegister;
+/** @param {unknown[]} args */
+exports.actorRegister = (...args) => opened(native.actorRegister(...args), args[0]);
 /** @param {unknown[]} args */
 exports.actorHostNext = (...args) => native.actorHostNext(...args).then(readActorWorkList);
 exports.actorHostAnswer = native.actorHostAnswer;
@@ -272,11 +277,13 @@ exports.blobFilesClose = native.blobFilesClose;
 /** @param {unknown[]} args */
 exports.blobPut = (...args) => native.blobPut(...args).then(readBlobInfo);
 exports.blobGet = native.blobGet;
-exports.blobCreate = native.blobCreate;
+/** @param {unknown[]} args */
+exports.blobCreate = (...args) => opened(native.blobCreate(...args), args[0]);
 exports.blobWriterWrite = native.blobWriterWrite;
 /** @param {unknown[]} args */
 exports.blobWriterFinish = (...args) => native.blobWriterFinish(...args).then(readBlobInfo);
-exports.blobOpen = native.blobOpen;
+/** @param {unknown[]} args */
+exports.blobOpen = (...args) => opened(native.blobOpen(...args), args[0]);
 /** @param {unknown[]} args */
 exports.blobReaderInfo = (...args) => native.blobReaderInfo(...args).then(readBlobInfo);
 exports.blobReaderRead = native.blobReaderRead;
@@ -294,7 +301,8 @@ exports.blobConvert = (...args) => native.blobConvert(...args).then(readBlobInfo
 exports.blobCollect = (...args) => native.blobCollect(...args).then(readBlobsCollected);
 /** @param {unknown[]} args */
 exports.blobLink = (...args) => native.blobLink(...args).then(readBlobInfo);
-exports.blobServeFiles = native.blobServeFiles;
+/** @param {unknown[]} args */
+exports.blobServeFiles = (...args) => opened(native.blobServeFiles(...args), args[0]);
 exports.blobConfigure = native.blobConfigure;
 
 /** @param {unknown[]} flat */
@@ -340,14 +348,16 @@ exports.BUS_OVERFLOW_DROP_OLDEST = 2;
 exports.BUS_OVERFLOW_DROP_NEWEST = 3;
 exports.busClose = native.busClose;
 exports.busSubscriptionClose = native.busSubscriptionClose;
-exports.busOpen = native.busOpen;
+/** @param {unknown[]} args */
+exports.busOpen = (...args) => opened(native.busOpen(...args), args[0]);
 exports.busEmit = native.busEmit;
 exports.busFlush = native.busFlush;
 /** @param {unknown[]} args */
 exports.busPoll = (...args) => native.busPoll(...args).then(readBusEventList);
 /** @param {unknown[]} args */
 exports.busStatistics = (...args) => native.busStatistics(...args).then(readBusCounters);
-exports.busSubscribe = native.busSubscribe;
+/** @param {unknown[]} args */
+exports.busSubscribe = (...args) => opened(native.busSubscribe(...args), args[0]);
 /** @param {unknown[]} args */
 exports.busSubscriptionNext = (...args) => native.busSubscriptionNext(...args).then(readBusEventList);
 
@@ -487,7 +497,8 @@ exports.subscriptionClose = native.subscriptionClose;
 exports.channelPublish = native.channelPublish;
 exports.channelPublishMany = native.channelPublishMany;
 exports.channelFlush = native.channelFlush;
-exports.channelSubscribe = native.channelSubscribe;
+/** @param {unknown[]} args */
+exports.channelSubscribe = (...args) => opened(native.channelSubscribe(...args), args[0]);
 /** @param {unknown[]} args */
 exports.subscriptionNext = (...args) => native.subscriptionNext(...args).then(readChannelMessageList);
 exports.subscriptionAck = native.subscriptionAck;
@@ -497,7 +508,8 @@ exports.subscriptionDrain = native.subscriptionDrain;
 exports.subscriptionStatistics = (...args) => native.subscriptionStatistics(...args).then(readSubscriptionCounters);
 /** @param {unknown[]} args */
 exports.channelPublishReport = (...args) => native.channelPublishReport(...args).then(readPublishReport);
-exports.channelProduce = native.channelProduce;
+/** @param {unknown[]} args */
+exports.channelProduce = (...args) => opened(native.channelProduce(...args), args[0]);
 exports.producerSend = native.producerSend;
 exports.producerSnapshot = native.producerSnapshot;
 /** @param {unknown[]} args */
@@ -593,7 +605,8 @@ exports.collectionWrite = (...args) => native.collectionWrite(...args).then(read
 /** @param {unknown[]} args */
 exports.collectionRead = (...args) => native.collectionRead(...args).then(readCollectionResult);
 exports.collectionWait = native.collectionWait;
-exports.collectionFeedOpen = native.collectionFeedOpen;
+/** @param {unknown[]} args */
+exports.collectionFeedOpen = (...args) => opened(native.collectionFeedOpen(...args), args[0]);
 /** @param {unknown[]} args */
 exports.collectionFeedDescribe = (...args) => native.collectionFeedDescribe(...args).then(readCollectionFeedInfo);
 /** @param {unknown[]} args */
@@ -890,7 +903,8 @@ exports.EFFECT_SET_TIMER = 3;
 exports.EFFECT_CANCEL_TIMER = 4;
 exports.EFFECT_EXIT = 5;
 exports.daemonHostClose = native.daemonHostClose;
-exports.daemonRegister = native.daemonRegister;
+/** @param {unknown[]} args */
+exports.daemonRegister = (...args) => opened(native.daemonRegister(...args), args[0]);
 /** @param {unknown[]} args */
 exports.daemonHostNext = (...args) => native.daemonHostNext(...args).then(readDaemonWorkList);
 exports.daemonHostAnswer = native.daemonHostAnswer;
@@ -1038,7 +1052,8 @@ exports.LOG_FROM_CURSOR = 4;
 exports.logReaderClose = native.logReaderClose;
 /** @param {unknown[]} args */
 exports.eventLogAppend = (...args) => native.eventLogAppend(...args).then(readLogAppended);
-exports.eventLogRead = native.eventLogRead;
+/** @param {unknown[]} args */
+exports.eventLogRead = (...args) => opened(native.eventLogRead(...args), args[0]);
 /** @param {unknown[]} args */
 exports.logReaderNext = (...args) => native.logReaderNext(...args).then(readLogRecordList);
 /** @param {unknown[]} args */
@@ -1188,7 +1203,8 @@ exports.daemonMonitor = native.daemonMonitor;
 exports.daemonDemonitor = native.daemonDemonitor;
 exports.daemonKill = native.daemonKill;
 exports.daemonResume = native.daemonResume;
-exports.daemonExitsOpen = native.daemonExitsOpen;
+/** @param {unknown[]} args */
+exports.daemonExitsOpen = (...args) => opened(native.daemonExitsOpen(...args), args[0]);
 /** @param {unknown[]} args */
 exports.daemonExitsNext = (...args) => native.daemonExitsNext(...args).then(readDaemonExitList);
 exports.daemonHandOver = native.daemonHandOver;
@@ -1311,7 +1327,8 @@ exports.MODEL_ORDER_ID = 2;
 exports.foldClose = native.foldClose;
 exports.foldWatchClose = native.foldWatchClose;
 exports.modelWatchClose = native.modelWatchClose;
-exports.foldOpen = native.foldOpen;
+/** @param {unknown[]} args */
+exports.foldOpen = (...args) => opened(native.foldOpen(...args), args[0]);
 /** @param {unknown[]} args */
 exports.foldNext = (...args) => native.foldNext(...args).then(readFoldWorkList);
 exports.foldAnswer = native.foldAnswer;
@@ -1323,17 +1340,20 @@ exports.foldGet = (...args) => native.foldGet(...args).then(readFoldInfo);
 /** @param {unknown[]} args */
 exports.foldCheckpoint = (...args) => native.foldCheckpoint(...args).then(readFoldInfo);
 exports.foldCheckpointDelete = native.foldCheckpointDelete;
-exports.foldWatchOpen = native.foldWatchOpen;
+/** @param {unknown[]} args */
+exports.foldWatchOpen = (...args) => opened(native.foldWatchOpen(...args), args[0]);
 /** @param {unknown[]} args */
 exports.foldWatchNext = (...args) => native.foldWatchNext(...args).then(readFoldStateList);
-exports.modelOpen = native.modelOpen;
+/** @param {unknown[]} args */
+exports.modelOpen = (...args) => opened(native.modelOpen(...args), args[0]);
 /** @param {unknown[]} args */
 exports.modelWrite = (...args) => native.modelWrite(...args).then(readModelItem);
 /** @param {unknown[]} args */
 exports.modelQuery = (...args) => native.modelQuery(...args).then(readModelItemList);
 /** @param {unknown[]} args */
 exports.modelQueryCount = (...args) => native.modelQueryCount(...args).then(readModelCount);
-exports.modelWatchOpen = native.modelWatchOpen;
+/** @param {unknown[]} args */
+exports.modelWatchOpen = (...args) => opened(native.modelWatchOpen(...args), args[0]);
 /** @param {unknown[]} args */
 exports.modelWatchSnapshot = (...args) => native.modelWatchSnapshot(...args).then(readModelItemList);
 /** @param {unknown[]} args */
@@ -1812,7 +1832,8 @@ exports.jobsHookSet = native.jobsHookSet;
 exports.jobsHookRemove = native.jobsHookRemove;
 /** @param {unknown[]} args */
 exports.jobsHooks = (...args) => native.jobsHooks(...args).then(readJobsHookInfoList);
-exports.jobsWork = native.jobsWork;
+/** @param {unknown[]} args */
+exports.jobsWork = (...args) => opened(native.jobsWork(...args), args[0]);
 /** @param {unknown[]} args */
 exports.jobsWorkerNext = (...args) => native.jobsWorkerNext(...args).then(readJobsRequestList);
 exports.jobsWorkerSucceed = native.jobsWorkerSucceed;
@@ -1930,9 +1951,12 @@ function readBarrierRound(flat) {
 exports.heldClose = native.heldClose;
 exports.leaderWatchClose = native.leaderWatchClose;
 exports.barrierClose = native.barrierClose;
-exports.lockAcquire = native.lockAcquire;
-exports.semaphoreAcquire = native.semaphoreAcquire;
-exports.electionCampaign = native.electionCampaign;
+/** @param {unknown[]} args */
+exports.lockAcquire = (...args) => opened(native.lockAcquire(...args), args[0]);
+/** @param {unknown[]} args */
+exports.semaphoreAcquire = (...args) => opened(native.semaphoreAcquire(...args), args[0]);
+/** @param {unknown[]} args */
+exports.electionCampaign = (...args) => opened(native.electionCampaign(...args), args[0]);
 /** @param {unknown[]} args */
 exports.heldInfo = (...args) => native.heldInfo(...args).then(readHeldState);
 /** @param {unknown[]} args */
@@ -1942,10 +1966,12 @@ exports.heldRelease = native.heldRelease;
 exports.lockList = (...args) => native.lockList(...args).then(readLockClaimList);
 /** @param {unknown[]} args */
 exports.electionLeader = (...args) => native.electionLeader(...args).then(readLeader);
-exports.electionObserve = native.electionObserve;
+/** @param {unknown[]} args */
+exports.electionObserve = (...args) => opened(native.electionObserve(...args), args[0]);
 /** @param {unknown[]} args */
 exports.leaderWatchNext = (...args) => native.leaderWatchNext(...args).then(readLeaderList);
-exports.barrierJoin = native.barrierJoin;
+/** @param {unknown[]} args */
+exports.barrierJoin = (...args) => opened(native.barrierJoin(...args), args[0]);
 /** @param {unknown[]} args */
 exports.barrierWait = (...args) => native.barrierWait(...args).then(readBarrierRound);
 
@@ -2007,10 +2033,12 @@ exports.meshFind = (...args) => native.meshFind(...args).then(readPeerList);
 /** @param {unknown[]} args */
 exports.meshExplain = (...args) => native.meshExplain(...args).then(readPeerVerdictList);
 exports.meshSetCapabilities = native.meshSetCapabilities;
-exports.meshWatchOpen = native.meshWatchOpen;
+/** @param {unknown[]} args */
+exports.meshWatchOpen = (...args) => opened(native.meshWatchOpen(...args), args[0]);
 /** @param {unknown[]} args */
 exports.meshWatchNext = (...args) => native.meshWatchNext(...args).then(readPeerList);
-exports.connectionWatchOpen = native.connectionWatchOpen;
+/** @param {unknown[]} args */
+exports.connectionWatchOpen = (...args) => opened(native.connectionWatchOpen(...args), args[0]);
 /** @param {unknown[]} args */
 exports.connectionWatchNext = (...args) => native.connectionWatchNext(...args).then(readConnectionEventList);
 exports.sign = native.sign;
@@ -2179,7 +2207,8 @@ exports.pluginLoad = (...args) => native.pluginLoad(...args).then(readPluginInfo
 exports.pluginUnload = native.pluginUnload;
 /** @param {unknown[]} args */
 exports.pluginCall = (...args) => native.pluginCall(...args).then(readPluginBody);
-exports.pluginCallStream = native.pluginCallStream;
+/** @param {unknown[]} args */
+exports.pluginCallStream = (...args) => opened(native.pluginCallStream(...args), args[0]);
 /** @param {unknown[]} args */
 exports.pluginStreamNext = (...args) => native.pluginStreamNext(...args).then(readPluginBodyList);
 
@@ -2284,7 +2313,8 @@ exports.queueDelete = native.queueDelete;
 exports.queueGet = (...args) => native.queueGet(...args).then(readQueueInfo);
 /** @param {unknown[]} args */
 exports.queueList = (...args) => native.queueList(...args).then(readQueueInfoList);
-exports.queueWork = native.queueWork;
+/** @param {unknown[]} args */
+exports.queueWork = (...args) => opened(native.queueWork(...args), args[0]);
 /** @param {unknown[]} args */
 exports.workerNext = (...args) => native.workerNext(...args).then(readQueueItemList);
 /** @param {unknown[]} args */
@@ -2313,10 +2343,12 @@ exports.registryRegister = native.registryRegister;
 exports.registryDeregister = native.registryDeregister;
 /** @param {unknown[]} args */
 exports.registryLookup = (...args) => native.registryLookup(...args).then(readEndpointList);
-exports.registryWatchOpen = native.registryWatchOpen;
+/** @param {unknown[]} args */
+exports.registryWatchOpen = (...args) => opened(native.registryWatchOpen(...args), args[0]);
 /** @param {unknown[]} args */
 exports.registryLookupPrefix = (...args) => native.registryLookupPrefix(...args).then(readEndpointList);
-exports.registryWatchPrefix = native.registryWatchPrefix;
+/** @param {unknown[]} args */
+exports.registryWatchPrefix = (...args) => opened(native.registryWatchPrefix(...args), args[0]);
 /** @param {unknown[]} args */
 exports.registryWatchNext = (...args) => native.registryWatchNext(...args).then(readEndpointList);
 
@@ -2576,8 +2608,10 @@ exports.rpcCall = (...args) => native.rpcCall(...args).then(readRpcBody);
 exports.rpcCallWithMetadata = (...args) => native.rpcCallWithMetadata(...args).then(readRpcResponse);
 /** @param {unknown[]} args */
 exports.rpcCallAll = (...args) => native.rpcCallAll(...args).then(readRpcReplyList);
-exports.rpcCallStream = native.rpcCallStream;
-exports.rpcOpen = native.rpcOpen;
+/** @param {unknown[]} args */
+exports.rpcCallStream = (...args) => opened(native.rpcCallStream(...args), args[0]);
+/** @param {unknown[]} args */
+exports.rpcOpen = (...args) => opened(native.rpcOpen(...args), args[0]);
 exports.rpcStreamSend = native.rpcStreamSend;
 exports.rpcStreamFinish = native.rpcStreamFinish;
 /** @param {unknown[]} args */
@@ -2589,7 +2623,8 @@ exports.rpcServices = (...args) => native.rpcServices(...args).then(readServiceI
 /** @param {unknown[]} args */
 exports.ticketPrefixes = (...args) => native.ticketPrefixes(...args).then(readAllowedPrefixList);
 exports.ticketOwnId = native.ticketOwnId;
-exports.rpcServe = native.rpcServe;
+/** @param {unknown[]} args */
+exports.rpcServe = (...args) => opened(native.rpcServe(...args), args[0]);
 /** @param {unknown[]} args */
 exports.serviceNext = (...args) => native.serviceNext(...args).then(readRpcRequestList);
 /** @param {unknown[]} args */
@@ -2634,8 +2669,10 @@ function readScopeGroup(flat) {
 }
 
 exports.scopeClose = native.scopeClose;
-exports.scopeOpen = native.scopeOpen;
-exports.scopeOpenInner = native.scopeOpenInner;
+/** @param {unknown[]} args */
+exports.scopeOpen = (...args) => opened(native.scopeOpen(...args), args[0]);
+/** @param {unknown[]} args */
+exports.scopeOpenInner = (...args) => opened(native.scopeOpenInner(...args), args[0]);
 /** @param {unknown[]} args */
 exports.scopeSubmit = (...args) => native.scopeSubmit(...args).then(readScopeJob);
 exports.scopeSpawn = native.scopeSpawn;
@@ -2758,7 +2795,8 @@ function readWasmDeploymentList(flat) {
 }
 
 exports.wasmHostClose = native.wasmHostClose;
-exports.wasmStartHost = native.wasmStartHost;
+/** @param {unknown[]} args */
+exports.wasmStartHost = (...args) => opened(native.wasmStartHost(...args), args[0]);
 /** @param {unknown[]} args */
 exports.wasmRun = (...args) => native.wasmRun(...args).then(readWasmResult);
 /** @param {unknown[]} args */

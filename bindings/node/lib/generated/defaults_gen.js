@@ -71,6 +71,9 @@ exports.UNSTATED = {
   lateClose: 'wait',
   threadErrors: 'overloaded',
   hostsAtExit: 'leave',
+  uniformEndings: false,
+  wideWrites: 'warn',
+  serverKeepsNode: false,
   lossLines: 'stderr',
 };
 exports.BY_RELEASE = {
@@ -144,6 +147,9 @@ exports.BY_RELEASE = {
     lateClose: 'return',
     threadErrors: 'system',
     hostsAtExit: 'leave',
+    uniformEndings: false,
+    wideWrites: 'warn',
+    serverKeepsNode: false,
     lossLines: 'silent',
   },
   '0.3': {
@@ -216,6 +222,9 @@ exports.BY_RELEASE = {
     lateClose: 'return',
     threadErrors: 'system',
     hostsAtExit: 'leave',
+    uniformEndings: false,
+    wideWrites: 'warn',
+    serverKeepsNode: false,
     lossLines: 'silent',
   },
   '0.4': {
@@ -288,6 +297,9 @@ exports.BY_RELEASE = {
     lateClose: 'wait',
     threadErrors: 'overloaded',
     hostsAtExit: 'leave',
+    uniformEndings: false,
+    wideWrites: 'warn',
+    serverKeepsNode: false,
     lossLines: 'stderr',
   },
   '0.5': {
@@ -360,6 +372,9 @@ exports.BY_RELEASE = {
     lateClose: 'wait',
     threadErrors: 'overloaded',
     hostsAtExit: 'close',
+    uniformEndings: true,
+    wideWrites: 'refuse',
+    serverKeepsNode: true,
     lossLines: 'stderr',
   },
 };
@@ -422,5 +437,6 @@ exports.VALUES = {
   lateClose: ['return', 'wait'],
   threadErrors: ['system', 'overloaded'],
   hostsAtExit: ['leave', 'close'],
+  wideWrites: ['warn', 'refuse'],
   lossLines: ['silent', 'stderr'],
 };

@@ -2,7 +2,7 @@
 'use strict';
 
 const api = require('../generated/api_gen.js');
-const { checkSignal, nanoseconds, text } = require('../call.js');
+const { checkSignal, text, timeoutNanoseconds } = require('../call.js');
 const { AspenError } = require('../error.js');
 const { headerList, invoke, knownOptions } = require('../base/operation.js');
 const { decode, encode } = require('../rpc/rpc.js');
@@ -74,7 +74,7 @@ class Plugins {
     const [data, encoding] = encode(request);
     const copy = Buffer.from(data);  // the call starts only at the first read
     const [owner, name] = [this.#owner, text(target, 'target')];
-    const durationNs = nanoseconds(common.timeoutMs, 'timeoutMs');
+    const durationNs = timeoutNanoseconds(owner.handle, common.timeoutMs);
     return (async function* () {
       const stream = await invoke(api.pluginCallStream, owner.handle, common, name, copy,
         encoding === api.ENCODING_JSON, Boolean(load), durationNs);

@@ -72,7 +72,7 @@ function callStream(owner, target, request, options) {
   const read = replyDecoder(options);
   const copy = Buffer.from(data);  // the call starts only at the first read
   const name = text(target, 'target');
-  const durationNs = durationOf(common);
+  const durationNs = durationOf(owner.handle, common);
   const stream = new ReplyStream(owner, common.signal, metadata);
   /** @param {typeof rest} final */
   async function* parts(final) {
@@ -106,7 +106,7 @@ async function open(owner, target, duplex, options, end) {
   const { common, rest, metadata } = callOptions(options);
   const read = replyDecoder(options);
   const stream = new ReplyStream(owner, common.signal, metadata);
-  const handle = await stream.open(api.rpcOpen, common, text(target, 'target'), duplex, durationOf(common), ...rest);
+  const handle = await stream.open(api.rpcOpen, common, text(target, 'target'), duplex, durationOf(owner.handle, common), ...rest);
   return new Duplex(stream, handle, common.signal, read, end);
 }
 

@@ -38,7 +38,7 @@ class Parent {
 
   /** @type {(options: CallOptions) => CallOptions} */
   limit({ timeoutMs, signal }) {
-    if (timeoutMs !== Infinity) nanoseconds(timeoutMs, 'timeoutMs');
+    if (timeoutMs !== undefined && typeof timeoutMs !== 'number') nanoseconds(timeoutMs, 'timeoutMs');
     checkSignal(signal);
     const leftMs = this.#deadline - performance.now();
     if (leftMs <= 0 || this.#ended) {

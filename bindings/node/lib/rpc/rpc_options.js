@@ -3,7 +3,7 @@
 
 const { OwnStorage } = require('../base/storages.js');
 const named = require('../generated/named_gen.js');
-const { checkOptions, nanoseconds, run } = require('../call.js');
+const { checkOptions, run, timeoutNanoseconds } = require('../call.js');
 const { headerList, knownOptions } = require('../base/operation.js');
 const { ReplyMetadata } = require('./rpc_metadata.js');
 const { underParent } = require('./rpc_nested.js');
@@ -75,11 +75,11 @@ function callOptions(options) {
  * @returns {Promise<Result>}
  */
 function startCall(operation, handle, { timeoutMs, signal }, ...args) {
-  const timeoutNs = timeoutMs === Infinity ? NO_DEADLINE_NS : nanoseconds(timeoutMs, 'timeoutMs');
+  const timeoutNs = timeoutMs === Infinity ? NO_DEADLINE_NS : timeoutNanoseconds(handle, timeoutMs);
   return run((/** @type {number} */ tag) => operation(handle, tag, timeoutNs, ...args), signal);
 }
 
-/** @type {(common: CallOptions) => number} the limit of a whole stream; 0: none */
-const durationOf = ({ timeoutMs }) => (timeoutMs === Infinity ? 0 : nanoseconds(timeoutMs, 'timeoutMs'));
+/** @type {(handle: NodeHandle, common: CallOptions) => number} the limit of a whole stream; 0: none */
+const durationOf = (handle, { timeoutMs }) => (timeoutMs === Infinity ? 0 : timeoutNanoseconds(handle, timeoutMs));
 
 module.exports = { callOptions, durationOf, startCall, traced };

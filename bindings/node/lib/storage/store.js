@@ -14,6 +14,7 @@ const { Queue, listQueues } = require('../coordination/queue.js');
 const { Admin } = require('../cluster/admin.js');
 const { Actors } = require('../actors/actor.js');
 const { Daemons } = require('../daemons/daemon.js');
+const { setRelease } = require('../base/handle_rules.js');
 const { KV } = require('../kv.js');
 const { collections } = require('./collections.js');
 const { Registry } = require('../coordination/registry.js');
@@ -197,6 +198,7 @@ class Stores {
         get closed() { return node.closed; },
         get interceptors() { return node.interceptors; },
       };
+      setRelease(handle, node.release);
       if (serial !== 0) nameStore(handle, name, node.handle);
       const store = new Store(owner, name);
       setNodeOf(store, this.#face);

@@ -12,13 +12,20 @@ namespace {
 
 using Info = const Napi::CallbackInfo&;
 
-// Converts to whichever parameter it is given to.
+// Converts to whichever parameter it is given to. In a worker that is being terminated, a coercion gives an
+// empty value.
 class Argument {
  public:
   explicit Argument(Napi::Value value) : value_(value) {}
-  operator const char*() { return (text_ = value_.ToString()).c_str(); }
-  operator int32_t() { return value_.ToNumber().Int32Value(); }
-  operator uint32_t() { return value_.ToNumber().Uint32Value(); }
+  operator const char*() {
+    const Napi::String text = value_.ToString();
+    return text.IsEmpty() ? "" : (text_ = text).c_str();
+  }
+  operator int32_t() {
+    const Napi::Number number = value_.ToNumber();
+    return number.IsEmpty() ? 0 : number.Int32Value();
+  }
+  operator uint32_t() { return static_cast<uint32_t>(operator int32_t()); }
   operator int64_t() {
     bool lossless = false;
     return value_.As<Napi::BigInt>().Int64Value(&lossless);

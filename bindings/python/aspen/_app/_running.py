@@ -39,7 +39,7 @@ def wait_for(outcome: Future[BaseException | None], timeout: float | None = None
             fd = _done_fds[outcome] = os.eventfd(0)
             weakref.finalize(outcome, os.close, fd).atexit = False
             outcome.add_done_callback(lambda _: os.eventfd_write(fd, 1))
-        _native.wait_readable(_done_fds[outcome], to_nanoseconds(timeout) or -1)
+        _native.wait_readable(_done_fds[outcome], to_nanoseconds(timeout, "timeout") or -1)
     return outcome.result(0)
 
 

@@ -19,6 +19,7 @@ from typing import Any, Generic, TypeVar
 from .. import _native
 from ..errors import Compacted, InvalidArgument, RemoteError, add_reply, make
 from ._arguments import require_list, to_name, to_tags
+from ._defaults import defaults_of
 from ._durations import Duration, to_nanoseconds, to_seconds
 from ._fence import Fence, to_fence
 from ._keys import to_bounds, to_bytes, to_deleted
@@ -322,7 +323,7 @@ def open_node(
     given.peers = to_addresses(peers, "peers")
     if network:
         _set_network(given, network)
-    given.open_timeout_ns = to_nanoseconds(timeout)
+    given.open_timeout_ns = to_nanoseconds(timeout, "timeout")
     given.heartbeat_ns = to_nanoseconds(heartbeat, "heartbeat")
     given.election_ns = to_nanoseconds(election, "election")
     if options is not None:
@@ -387,8 +388,9 @@ def ticket(
     )
 
 
-def status(node: _native.Node, timeout: Duration | None) -> Call[Status]:
-    timeout_ns = to_nanoseconds(timeout)
+def status(node: _native.Node, timeout: Duration | None, release: str) -> Call[Status]:
+    # With older defaults, this one function of the engine takes a negative timeout for the default.
+    timeout_ns = to_nanoseconds(timeout, None if defaults_of(release).uniform_endings else "timeout")
     return Call(lambda queue, tag: node.status(timeout_ns, queue, tag), _status)
 
 

@@ -73,6 +73,9 @@ class Defaults(NamedTuple):
     late_close: str
     thread_errors: str
     hosts_at_exit: str
+    uniform_endings: bool
+    wide_writes: str
+    server_keeps_node: bool
     loss_lines: str
 
 
@@ -146,6 +149,9 @@ UNSTATED = Defaults(
     late_close="wait",
     thread_errors="overloaded",
     hosts_at_exit="leave",
+    uniform_endings=False,
+    wide_writes="warn",
+    server_keeps_node=False,
     loss_lines="stderr",
 )
 BY_RELEASE = {
@@ -219,6 +225,9 @@ BY_RELEASE = {
         late_close="return",
         thread_errors="system",
         hosts_at_exit="leave",
+        uniform_endings=False,
+        wide_writes="warn",
+        server_keeps_node=False,
         loss_lines="silent",
     ),
     "0.3": Defaults(
@@ -291,6 +300,9 @@ BY_RELEASE = {
         late_close="return",
         thread_errors="system",
         hosts_at_exit="leave",
+        uniform_endings=False,
+        wide_writes="warn",
+        server_keeps_node=False,
         loss_lines="silent",
     ),
     "0.4": Defaults(
@@ -363,6 +375,9 @@ BY_RELEASE = {
         late_close="wait",
         thread_errors="overloaded",
         hosts_at_exit="leave",
+        uniform_endings=False,
+        wide_writes="warn",
+        server_keeps_node=False,
         loss_lines="stderr",
     ),
     "0.5": Defaults(
@@ -435,6 +450,9 @@ BY_RELEASE = {
         late_close="wait",
         thread_errors="overloaded",
         hosts_at_exit="close",
+        uniform_endings=True,
+        wide_writes="refuse",
+        server_keeps_node=True,
         loss_lines="stderr",
     ),
 }
@@ -497,5 +515,6 @@ VALUES = {
     "late_close": ("return", "wait"),
     "thread_errors": ("system", "overloaded"),
     "hosts_at_exit": ("leave", "close"),
+    "wide_writes": ("warn", "refuse"),
     "loss_lines": ("silent", "stderr"),
 }

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from ..errors import InvalidArgument
 from ._arguments import to_name
+from ._defaults import defaults_of, warn_once
 
 
 @dataclass(frozen=True)
@@ -14,6 +15,19 @@ class Fence:
 
     name: str
     token: int
+
+
+UNFENCED = Fence("", 0)  # the default of `fence`, to tell it from the None of a try_lock that has failed
+
+
+def given_fence(release: str, fence: Fence | None) -> Fence | None:
+    if fence is not None:
+        return None if fence is UNFENCED else fence
+    problem = "fence is None, which try_lock returns when the lock is taken; leave `fence` out for an unfenced write"
+    if defaults_of(release).wide_writes == "refuse":
+        raise TypeError(problem)
+    warn_once("wide_writes", f"{problem}. The defaults of 0.5 refuse this")
+    return None
 
 
 def to_fence(fence: Fence) -> tuple[str, int]:

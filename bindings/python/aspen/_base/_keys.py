@@ -44,7 +44,7 @@ Bounds: TypeAlias = tuple[bytes | None, bytes | None, bytes | None]
 def to_deleted(prefix: Bytes | None, start: Bytes | None, end: Bytes | None) -> KeyRange:
     """The keys of a delete_range."""
     if prefix is None and start is None and end is None:
-        raise InvalidArgument('delete_range has no bounds; the prefix b"" is that of all keys')
+        raise InvalidArgument('delete_range has no bounds; to delete all keys, give start=b"\\0"')
     bounds = to_bounds(prefix, start, end)
     return KeyRange(bounds[1] or b"", bounds[2] or b"") if bounds[0] is None else KeyRange.of_prefix(bounds[0])
 

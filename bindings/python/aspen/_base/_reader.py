@@ -19,6 +19,7 @@ from .._native import forks
 from ..errors import Applied, Cancelled, DeadlineExceeded, Shutdown
 from . import _run
 from ._calls import Call, _nothing, submit_and_keep
+from ._defaults import defaults_of
 from ._durations import Duration, to_nanoseconds, to_optional_seconds, to_seconds
 from ._handles import AsyncHandle, Closable, Handle
 from ._lazy import _aio_run, asyncio
@@ -52,11 +53,10 @@ class Source(Generic[T]):
         """Whether `items` has an item. Raises if no more will come."""
         if self.closed:
             raise Cancelled(f"{self.description} is closed")
-        if self._op is not None and not self._op.done():  # Ctrl-C came before the wait for it
+        # Ctrl-C or a task's cancellation can come after the engine has given out a batch, so it is collected here.
+        if self._op is not None and not self._op.done():
             self._op.cancel()
-            self._op.wait(-1)
-        # The result is collected here, not by the fetch: a cancelled fetch can still succeed.
-        if self._op is not None and self._op.status() == 0:
+        elif self._op is not None and self._op.status() == 0:
             batch = self.read(self._op)
             items = deque(batch) if isinstance(batch, list) else batch
             # No call between the assignments, where Ctrl-C would leave the batch to be collected twice.
@@ -81,7 +81,16 @@ class Source(Generic[T]):
         return Call(submit, _nothing)
 
     def ends_iteration(self, error: Exception) -> bool:
-        return self.closed or isinstance(error, EOFError if self.finite else Shutdown)
+        return self.closed or isinstance(error, EOFError) or (isinstance(error, Shutdown) and not self.finite)
+
+    def failure(self, error: Exception, timeout: Duration | None, deadline_ns: int | None) -> Exception:
+        """What `next` raises for the error of a read."""
+        if isinstance(error, DeadlineExceeded) and _has_passed(deadline_ns):  # not that of a streaming call
+            return self.timed_out(timeout)
+        self.report_end(error)
+        if isinstance(error, Cancelled | Shutdown) and has_uniform_endings(self.node) and self.ends_iteration(error):
+            return EOFError(str(error))
+        return error
 
     def timed_out(self, timeout: Duration | None) -> DeadlineExceeded:
         applied: Applied = "maybe" if self.finite else "no"  # a streaming call's handler is running
@@ -102,8 +111,22 @@ def fetch_timeout_ns(deadline_ns: int | None) -> int:
     return 0 if deadline_ns is None else max(deadline_ns - time.monotonic_ns(), _FETCH_NS_MIN)
 
 
-def _deadline_ns(timeout: Duration | None) -> int | None:
-    return None if timeout is None else time.monotonic_ns() + to_nanoseconds(timeout)
+def has_uniform_endings(node: NodeBase) -> bool:
+    return defaults_of(node._release).uniform_endings
+
+
+def read_timeout_ns(node: NodeBase, timeout: Duration) -> int:
+    """With uniform endings, a timeout of 0 gives what has arrived, and a negative one has passed."""
+    seconds = to_seconds(timeout)
+    if not seconds <= 0 or not has_uniform_endings(node):
+        return to_nanoseconds(seconds, "timeout")
+    if seconds < 0:
+        raise DeadlineExceeded(f"the timeout is {seconds} s, so it has passed already", applied="no")
+    return 1
+
+
+def _deadline_ns(node: NodeBase, timeout: Duration | None) -> int | None:
+    return None if timeout is None else time.monotonic_ns() + read_timeout_ns(node, timeout)
 
 
 def _has_passed(deadline_ns: int | None) -> bool:
@@ -121,9 +144,10 @@ class Reader(Handle, _native.ItemIterator, Generic[T]):
     def next(self, timeout: Duration | None = None) -> T:
         """Waits for the next item, by default without a time limit. Concurrent readers get different items.
 
-        Errors: DeadlineExceeded (nothing is lost), Cancelled (the handle is closed), Shutdown (the node is).
+        Errors: DeadlineExceeded (nothing is lost), EOFError (the stream has ended or is closed). With defaults before
+        0.5, a close gives Cancelled, and that of the node Shutdown.
         """
-        source, deadline_ns = self._source, _deadline_ns(timeout)
+        source, deadline_ns = self._source, _deadline_ns(self._source.node, timeout)
         source.node._refuse_inherited()
         if source.items and not source.closed and monotonic() < source.due:
             try:
@@ -141,10 +165,9 @@ class Reader(Handle, _native.ItemIterator, Generic[T]):
                 except IndexError:
                     continue
         except Exception as error:
-            if isinstance(error, DeadlineExceeded) and _has_passed(deadline_ns):  # not that of a streaming call
-                raise source.timed_out(timeout) from None
-            source.report_end(error)
-            raise
+            if (failure := source.failure(error, timeout, deadline_ns)) is error:
+                raise
+            raise failure from None
         finally:
             self._lock.release()
 
@@ -177,7 +200,7 @@ class AsyncReader(AsyncHandle, Generic[T]):
 
     async def next(self, timeout: Duration | None = None) -> T:
         """As `aspen.Subscription.next`. Cancelling the task loses nothing."""
-        source, deadline_ns = self._source, _deadline_ns(timeout)
+        source, deadline_ns = self._source, _deadline_ns(self._source.node, timeout)
         source.node._refuse_inherited()
         if source.items and not source.closed and not self._readers and monotonic() < source.due:
             return source.items.popleft()
@@ -201,10 +224,9 @@ class AsyncReader(AsyncHandle, Generic[T]):
                 await _aio_run.run(source.fetch(deadline_ns))
             return source.items.popleft()
         except Exception as error:
-            if isinstance(error, DeadlineExceeded) and _has_passed(deadline_ns):  # not that of a streaming call
-                raise source.timed_out(timeout) from None
-            source.report_end(error)
-            raise
+            if (failure := source.failure(error, timeout, deadline_ns)) is error:
+                raise
+            raise failure from None
         finally:
             self._lock.release()
 

@@ -128,7 +128,7 @@ class BusBase:
         if sequence == 0:
             raise InvalidArgument("sequence is 0; sequence numbers start at 1")
         texts = [encode(event, "event")[0] for event in events]
-        options = _text(key, "key"), to_optional_number(sequence, "sequence"), to_nanoseconds(wait)
+        options = _text(key, "key"), to_optional_number(sequence, "sequence"), to_nanoseconds(wait, "wait")
         return Call(partial(_native.bus_emit, self._handle, texts, *options), _nothing)
 
     def _flush(self, timeout: Duration | None) -> Call[None]:

@@ -43,7 +43,7 @@ class StepPolicy:
         return 0 if self.cancel_grace is None else to_delay_ns(self.cancel_grace, "cancel_grace") or 1
 
     def _options(self) -> _api.JobsChildOptions:
-        to_nanoseconds(self.timeout)  # so that an error names this class's option
+        to_nanoseconds(self.timeout, "timeout")  # so that an error names this class's option
         return _api.jobs_child_options(
             attempts_max=self.attempts_max, backoff=self.backoff, attempt_timeout=self.timeout
         )

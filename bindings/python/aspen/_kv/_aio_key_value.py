@@ -8,7 +8,7 @@ from typing import TypeVar
 from .._base import _calls
 from .._base._aio_run import Items, Range, run, run_read
 from .._base._durations import Duration
-from .._base._fence import Fence
+from .._base._fence import UNFENCED, Fence, given_fence
 from .._base._namespace import Namespace
 from .._base._types import BatchResult, Bytes, CasResult, DeleteResult, Entry, Expectation, PutResult
 from .._node import _keeping
@@ -31,8 +31,9 @@ class Batch(_batch.BatchBuilder):
     __doc__ = _batch.BatchBuilder.__doc__
     __slots__ = ()
 
-    async def apply(self, *, fence: Fence | None = None, timeout: Duration | None = None) -> BatchResult:
+    async def apply(self, *, fence: Fence | None = UNFENCED, timeout: Duration | None = None) -> BatchResult:
         """As `aspen.Batch.apply`."""
+        fence = given_fence(self._node._release, fence)
         return await run(self._call(timeout, fence))
 
 
@@ -60,16 +61,18 @@ class KeyValue(Namespace):
         lease: int | None = None,
         ttl: Duration | None = None,
         previous: bool = False,
-        fence: Fence | None = None,
+        fence: Fence | None = UNFENCED,
         timeout: Duration | None = None,
     ) -> PutResult:
         """As `aspen.KeyValue.put`."""
+        fence = given_fence(self._node._release, fence)
         return await run(_calls.put(self._node._native, key, value, lease, previous, timeout, fence, ttl))
 
     async def delete(
-        self, key: Bytes, *, previous: bool = False, fence: Fence | None = None, timeout: Duration | None = None
+        self, key: Bytes, *, previous: bool = False, fence: Fence | None = UNFENCED, timeout: Duration | None = None
     ) -> DeleteResult:
         """As `aspen.KeyValue.delete`."""
+        fence = given_fence(self._node._release, fence)
         return await run(_calls.delete(self._node._native, key, previous, timeout, fence))
 
     async def delete_range(
@@ -78,10 +81,11 @@ class KeyValue(Namespace):
         *,
         start: Bytes | None = None,
         end: Bytes | None = None,
-        fence: Fence | None = None,
+        fence: Fence | None = UNFENCED,
         timeout: Duration | None = None,
     ) -> int:
         """As `aspen.KeyValue.delete_range`."""
+        fence = given_fence(self._node._release, fence)
         return await run(_calls.delete_range(self._node._native, prefix, start, end, timeout, fence))
 
     async def attach(self, key: Bytes, lease: int | None, *, timeout: Duration | None = None) -> bool:
@@ -95,10 +99,11 @@ class KeyValue(Namespace):
         *,
         expect: Expectation,
         lease: int | None = None,
-        fence: Fence | None = None,
+        fence: Fence | None = UNFENCED,
         timeout: Duration | None = None,
     ) -> CasResult:
         """As `aspen.KeyValue.cas`."""
+        fence = given_fence(self._node._release, fence)
         return await run(_calls.cas(self._node._native, key, value, expect, lease, timeout, fence))
 
     def range(
@@ -132,10 +137,11 @@ class KeyValue(Namespace):
         fn: Callable[[Transaction], Awaitable[T] | T],
         *,
         attempts: int = ATTEMPTS,
-        fence: Fence | None = None,
+        fence: Fence | None = UNFENCED,
         timeout: Duration | None = None,
     ) -> T:
         """As `aspen.KeyValue.transact`; `fn` is an `async def`, or a function if it has nothing to await."""
+        fence = given_fence(self._node._release, fence)
         return await transact(self._node, fenced(fn, fence), attempts, timeout)
 
     async def branch(self, prefix: Bytes, *, timeout: Duration | None = None) -> Branch:

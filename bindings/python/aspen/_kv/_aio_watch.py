@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import Self
 
 from .._base._aio_run import run
+from .._base._durations import Duration
 from .._base._lifetime import ExcType, Traceback
-from ..errors import Cancelled, InvalidArgument
+from ..errors import AspenError
 from . import _changes
 from ._changes import Event, WatchBatch
 
@@ -19,16 +20,14 @@ class Watch(_changes.WatchBase):
 
     __slots__ = ()
 
-    async def next(self) -> WatchBatch:
-        """As `aspen.Watch.next`; `asyncio.timeout` bounds it."""
-        if kept := self._kept():
-            return kept
+    async def next(self, *, timeout: Duration | None = None) -> WatchBatch:
+        """As `aspen.Watch.next`."""
+        fetch = self._fetch(timeout)
         self._claim(object())
         try:
-            return await run(self._next_call())
+            return self._kept() or await run(fetch)
         finally:
             del self._reading["by"]
-            self._interrupted()
 
     def __aiter__(self) -> Self:
         return self
@@ -36,9 +35,9 @@ class Watch(_changes.WatchBase):
     async def __anext__(self) -> Event:
         while not self._pending:
             try:
-                self._keep(await self.next())
-            except (Cancelled, InvalidArgument):
-                if self._closed:
+                self._pending.extend((await self.next()).events)
+            except AspenError as error:
+                if self._ends_iteration(error):
                     raise StopAsyncIteration from None
                 raise
         return self._pending.popleft()

@@ -180,7 +180,7 @@ class Builder:
     ) -> Self:
         """Deletes the keys with `prefix`, or from `start` to `end`; as a DeleteRangeResult.
 
-        All keys have the prefix b"". `previous` asks for the entries that were there.
+        The defaults of 0.5 refuse an empty prefix. `previous` asks for the entries that were there.
         """
         keys = to_deleted(prefix, start, end)
         return self._step(lambda batch: batch.delete_range(keys.start, keys.end, previous))

@@ -10,8 +10,9 @@ from .._base._calls import Call, submit_and_keep, to_optional_number
 from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bounds, to_bytes
 from .._base._lifetime import NodeBase
+from .._base._reader import has_uniform_endings, read_timeout_ns
 from .._base._types import Bytes, Entry
-from ..errors import InvalidArgument
+from ..errors import Cancelled, InvalidArgument, Shutdown
 
 _KINDS: dict[int, Literal["put", "delete"]] = {_native.EVENT_PUT: "put", _native.EVENT_DELETE: "delete"}
 
@@ -66,32 +67,31 @@ class WatchBase:
         if self._reading.setdefault("by", reader) != reader:
             raise InvalidArgument("another call waits for this watch; give each reader its own", applied="no")
 
-    def _next_call(self) -> Call[WatchBatch]:
-        def submit(queue: _native.Queue | None, tag: int) -> _native.Op:
-            return submit_and_keep(self, self._native.next, queue, tag)
-
-        return Call(submit, self._take)
+    def _fetch(self, timeout: Duration | None) -> Call[WatchBatch]:
+        timeout_ns = 0 if timeout is None else read_timeout_ns(self._node, timeout)
+        return Call(lambda queue, tag: submit_and_keep(self, self._native.next, timeout_ns, queue, tag), self._take)
 
     def _take(self, op: _native.Op) -> WatchBatch:
         batch = WatchBatch(op.revision(), events_of(op))
         self._told, self._op = batch.revision, None
         return batch
 
-    def _interrupted(self) -> None:
-        """What came all the same, as the wait for it was given up, is given next."""
-        op, self._op = self._op, None
-        if op is not None and op.status() == 0:
-            self._keep(self._take(op))
-
-    def _keep(self, batch: WatchBatch) -> None:
-        self._pending.extend(batch.events)
-
     def _kept(self) -> WatchBatch | None:
-        if not self._pending:
-            return None
-        events = tuple(self._pending)
-        self._pending.clear()
-        return WatchBatch(self._told, events)
+        """The rest of a loop's batch, or the batch of a read that was interrupted after it had completed."""
+        if self._pending:
+            events = tuple(self._pending)
+            self._pending.clear()
+            return WatchBatch(self._told, events)
+        if (op := self._op) is not None and op.done() and op.status() == 0:
+            return self._take(op)
+        if op is not None:
+            op.cancel()
+        return None
+
+    def _ends_iteration(self, error: Exception) -> bool:
+        if isinstance(error, Shutdown):
+            return has_uniform_endings(self._node)
+        return self._closed and isinstance(error, Cancelled | InvalidArgument)
 
 
 _Row = tuple[int, int, tuple[bytes, bytes, int, int, int, int], tuple[bytes, bytes, int, int, int, int] | None]

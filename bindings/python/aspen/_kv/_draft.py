@@ -81,7 +81,7 @@ class Draft:
     ) -> None:
         """Deletes the keys with `prefix`, or from `start` to `end`, when it is committed.
 
-        All keys have the prefix b"".
+        The defaults of 0.5 refuse an empty prefix.
         """
         self._changed(self._draft.delete_range(*to_deleted(prefix, start, end)))
 

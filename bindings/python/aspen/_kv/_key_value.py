@@ -12,7 +12,7 @@ from typing import TypeVar
 
 from .._base import _calls
 from .._base._durations import Duration
-from .._base._fence import Fence
+from .._base._fence import UNFENCED, Fence, given_fence
 from .._base._namespace import Namespace
 from .._base._run import Items, run, walk
 from .._base._types import BatchResult, Bytes, CasResult, DeleteResult, Entry, Expectation, PutResult
@@ -36,11 +36,12 @@ class Batch(_batch.BatchBuilder):
     __doc__ = _batch.BatchBuilder.__doc__
     __slots__ = ()
 
-    def apply(self, *, fence: Fence | None = None, timeout: Duration | None = None) -> BatchResult:
+    def apply(self, *, fence: Fence | None = UNFENCED, timeout: Duration | None = None) -> BatchResult:
         """Checks, and runs the branch that is due; true when all checks held.
 
         Errors: LimitExceeded, InvalidArgument (an empty key), NotFound (a lease), QuotaExceeded, Compacted.
         """
+        fence = given_fence(self._node._release, fence)
         return run(self._call(timeout, fence))
 
 
@@ -83,7 +84,7 @@ class KeyValue(Namespace):
         lease: int | None = None,
         ttl: Duration | None = None,
         previous: bool = False,
-        fence: Fence | None = None,
+        fence: Fence | None = UNFENCED,
         timeout: Duration | None = None,
     ) -> PutResult:
         """Writes, and gives the write's revision.
@@ -95,12 +96,14 @@ class KeyValue(Namespace):
 
         With a held lock as `fence`, this and the other writes raise Fenced once that lock is released or lost.
         """
+        fence = given_fence(self._node._release, fence)
         return run(_calls.put(self._node._native, key, value, lease, previous, timeout, fence, ttl))
 
     def delete(
-        self, key: Bytes, *, previous: bool = False, fence: Fence | None = None, timeout: Duration | None = None
+        self, key: Bytes, *, previous: bool = False, fence: Fence | None = UNFENCED, timeout: Duration | None = None
     ) -> DeleteResult:
         """Deletes. The result is true when the key existed; with `previous` it tells what was there."""
+        fence = given_fence(self._node._release, fence)
         return run(_calls.delete(self._node._native, key, previous, timeout, fence))
 
     def delete_range(
@@ -109,14 +112,15 @@ class KeyValue(Namespace):
         *,
         start: Bytes | None = None,
         end: Bytes | None = None,
-        fence: Fence | None = None,
+        fence: Fence | None = UNFENCED,
         timeout: Duration | None = None,
     ) -> int:
         """Deletes the keys with `prefix`, or from `start` to `end`, however many, and tells how many.
 
-        All keys have the prefix b"". It takes as many steps as it needs, so others see a part of them gone; that of a
-        batch is one step. When it fails, the message says how many are deleted; call again to go on.
+        The defaults of 0.5 refuse an empty prefix. It takes as many steps as it needs, so others see a part of them
+        gone; that of a batch is one step. When it fails, the message says how many are deleted; call again to go on.
         """
+        fence = given_fence(self._node._release, fence)
         return run(_calls.delete_range(self._node._native, prefix, start, end, timeout, fence))
 
     def attach(self, key: Bytes, lease: int | None, *, timeout: Duration | None = None) -> bool:
@@ -133,7 +137,7 @@ class KeyValue(Namespace):
         *,
         expect: Expectation,
         lease: int | None = None,
-        fence: Fence | None = None,
+        fence: Fence | None = UNFENCED,
         timeout: Duration | None = None,
     ) -> CasResult:
         """Writes if the key is as expected: ABSENT, PRESENT, a value (bytes or str), or a Revision.
@@ -141,6 +145,7 @@ class KeyValue(Namespace):
         A comparison that does not hold is no error: the result is false, and tells what the key has. `lease` and
         errors as of `put`.
         """
+        fence = given_fence(self._node._release, fence)
         return run(_calls.cas(self._node._native, key, value, expect, lease, timeout, fence))
 
     def range(
@@ -184,7 +189,7 @@ class KeyValue(Namespace):
         fn: Callable[[Transaction], T],
         *,
         attempts: int = ATTEMPTS,
-        fence: Fence | None = None,
+        fence: Fence | None = UNFENCED,
         timeout: Duration | None = None,
     ) -> T:
         # asyncio doc: As `aspen.KeyValue.transact`; `fn` is an `async def`, or a function if it has nothing to await.
@@ -196,6 +201,7 @@ class KeyValue(Namespace):
         Conflict after so many `attempts`, or Compacted when `fn` takes longer than old revisions are kept;
         LimitExceeded, NotFound (a lease), QuotaExceeded. A commit that fails with `applied` "maybe" is not made again.
         """
+        fence = given_fence(self._node._release, fence)
         return transact(self._node, fenced(fn, fence), attempts, timeout)
 
     def branch(self, prefix: Bytes, *, timeout: Duration | None = None) -> Branch:

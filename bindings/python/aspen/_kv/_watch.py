@@ -6,10 +6,10 @@ from threading import get_ident
 from typing import Self
 
 from .._base import _gevent
-from .._base._calls import Call
-from .._base._durations import Duration, to_nanoseconds, to_seconds
+from .._base._durations import Duration
 from .._base._lifetime import ExcType, Traceback
-from ..errors import Cancelled, DeadlineExceeded, InvalidArgument
+from .._base._run import run
+from ..errors import AspenError
 from . import _changes
 from ._changes import Event, WatchBatch
 
@@ -42,31 +42,8 @@ class Watch(_changes.WatchBase):
             del self._reading["by"]
 
     def _next_batch(self, timeout: Duration | None) -> WatchBatch:
-        if kept := self._kept():
-            return kept
-        call = self._next_call()
-        try:
-            op = call.submit(None, 0)
-            if not _gevent.wait(op, -1 if timeout is None else to_nanoseconds(timeout)):
-                op.cancel()
-                op.wait(-1)
-                return self._finish(call, timeout)
-            return call.finish(op)
-        except BaseException:  # a signal handler's, such as KeyboardInterrupt
-            if (unread := self._op) is not None:
-                unread.cancel()
-                unread.wait(-1)
-            self._interrupted()
-            raise
-
-    def _finish(self, call: Call[WatchBatch], timeout: Duration | None) -> WatchBatch:
-        assert self._op is not None  # the call made it
-        try:
-            return call.finish(self._op)
-        except Cancelled:
-            if timeout is None or self._closed:
-                raise
-            raise DeadlineExceeded(f"no change within {to_seconds(timeout)} s", applied="no") from None
+        fetch = self._fetch(timeout)
+        return self._kept() or run(fetch)
 
     def __iter__(self) -> Self:
         return self
@@ -75,10 +52,10 @@ class Watch(_changes.WatchBase):
         self._claim(_gevent.current() or get_ident())
         try:
             while not self._pending:
-                self._keep(self._next_batch(None))
+                self._pending.extend(self._next_batch(None).events)
             return self._pending.popleft()
-        except (Cancelled, InvalidArgument):
-            if self._closed:
+        except AspenError as error:
+            if self._ends_iteration(error):
                 raise StopIteration from None
             raise
         finally:

@@ -32,7 +32,7 @@ class Node(Maintenance, Partitioning, Messaging):
 
     async def status(self, *, timeout: Duration | None = None) -> Status:
         """As `aspen.Node.status`."""
-        return await run(_calls.status(self._native, timeout))
+        return await run(_calls.status(self._native, timeout, self._release))
 
     async def ticket(
         self,

@@ -41,7 +41,7 @@ class Node(Maintenance, Partitioning, Messaging):
 
     def status(self, *, timeout: Duration | None = None) -> Status:
         """How the node sees itself and its network."""
-        return run(_calls.status(self._native, timeout))
+        return run(_calls.status(self._native, timeout, self._release))
 
     def ticket(
         self,

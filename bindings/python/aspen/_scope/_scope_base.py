@@ -48,7 +48,7 @@ class ScopeBase:
         self._handle = handle
         self._outer = outer
         self._open = _Open(handle)
-        self._deadline_ns = time.monotonic_ns() + to_nanoseconds(deadline)
+        self._deadline_ns = time.monotonic_ns() + to_nanoseconds(deadline, "deadline")
         if outer is not None:
             outer._open.inner.add(self._open)
         if deadline is not None:
