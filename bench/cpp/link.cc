@@ -73,7 +73,8 @@ class Direction {
         to_(to),
         ns_per_byte_(8e3 / options.number("--mbit")),
         delay_(one_way(options.number("--round-trip-ms"))),
-        first_delay_(options.has("--first-round-trip-ms") ? one_way(options.number("--first-round-trip-ms")) : delay_),
+        first_delay_(options.has("--first-round-trip-ms") ? one_way(options.number("--first-round-trip-ms"))
+                                                          : delay_),
         queue_time_(time_to_send(options.count("--queue-bytes"))),
         lost_(options.number("--loss")),
         reordered_(options.has("--reordered") ? options.number("--reordered") : 0),
