@@ -24,8 +24,11 @@ namespace aspen::capi {
 
 Result<> check_timeout(const NodeHandle& node, int64_t timeout_ns) {
   if (timeout_ns >= 0) return {};
-  if (!node.has_uniform_endings())
-    return fail(Code::INVALID_ARGUMENT, "the timeout must be more than 0; timeout_ns must not be negative");
+  if (!node.has_uniform_endings()) {
+    return fail(Code::INVALID_ARGUMENT,
+                "timeout is {:.1f}; it must be more than 0 seconds (timeout_ns must not be negative)",
+                static_cast<double>(timeout_ns / kMillisecond) / 1000);
+  }
   return std::unexpected(
       Error(Code::DEADLINE_EXCEEDED, Applied::NO,
             "the deadline passed before the operation began: its timeout is 0 or negative"));

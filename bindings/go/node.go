@@ -367,9 +367,12 @@ const (
 // its groups are not used any more then. It may be called again. When ctx is done before the node is closed, Close
 // returns and the closing goes on. If ctx is done from the start, as in a deferred Close after a signal, Close still
 // waits up to a second, so that the last messages are sent before the program exits. With the defaults of 0.5, it
-// first takes up to 25 s to save and move the node's daemons.
+// first drains the node's services, and takes up to 25 s to save and move its daemons.
 func (n *Node) Close(ctx context.Context) error {
 	patience := ctx
+	if ctx.Err() != nil && n.hasServed.Load() && defaultsOf(n.defaults).uniformEndings {
+		_ = apiRpcDrain(context.Background(), n) // the services' grace periods limit it
+	}
 	if ctx.Err() != nil && defaultsOf(n.defaults).hostsAtExit == "close" {
 		n.handOverLate(lateHandOverWait)
 	}

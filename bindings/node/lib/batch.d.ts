@@ -61,7 +61,7 @@ export interface Operations {
   /** Gives a key that is there another lease (0n: none), and leaves its value. */
   attach(key: Bytes, lease: Lease | bigint): this;
   delete(key: Bytes, options?: PreviousOptions): this;
-  /** At least one bound is needed; `{ prefix: '' }` is all keys. */
+  /** At least one bound is needed; `{ start: '\0' }` is all keys. */
   deleteRange(keys: Keys, options?: PreviousOptions): this;
   get(key: Bytes): this;
   /** Appends an item to a queue, atomically with the writes. */

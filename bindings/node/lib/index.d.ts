@@ -274,7 +274,7 @@ export class KV {
   delete(key: Bytes, options?: CallOptions & PreviousOptions & FenceOptions): Promise<DeleteResult>;
   /**
    * Deletes all these keys, however many, and resolves with how many there were: in as many steps as it takes, so that
-   * others see a part of them gone. At least one bound is needed; `{ prefix: '' }` is all keys. When it fails, the
+   * others see a part of them gone. At least one bound is needed; `{ start: '\0' }` is all keys. When it fails, the
    * message says how many are deleted, and calling it again goes on. `deleteRange` of a batch is one step.
    */
   deleteRange(keys: Keys, options?: CallOptions & FenceOptions): Promise<number>;

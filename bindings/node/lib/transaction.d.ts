@@ -16,7 +16,7 @@ export interface Draft {
   /** Throws LIMIT_EXCEEDED or INVALID_ARGUMENT, as the other changes do. */
   put(key: Bytes, value: Bytes, options?: LeaseOptions): void;
   delete(key: Bytes): void;
-  /** At least one bound is needed; `{ prefix: '' }` is all keys. */
+  /** At least one bound is needed; `{ start: '\0' }` is all keys. */
   deleteRange(keys: Keys): void;
   /** Makes the commit fail with FENCED unless `fence` still holds its lock. */
   fence(fence: Fence): void;

@@ -54,12 +54,14 @@ class Draft {
     this.#changed(native.txnPut(this._draft(), bytes(key, 'key'), bytes(value, 'value'), lease));
   }
 
-  delete(key) {
+  delete(key, options) {
+    checkKnown(this._rules, 'transaction.delete', options, 'none');
     this.#changed(native.txnDelete(this._draft(), bytes(key, 'key')));
   }
 
-  deleteRange(keys) {
+  deleteRange(keys, options) {
     checkKnown(this._rules, 'transaction.deleteRange', keys, 'keys');
+    checkKnown(this._rules, 'transaction.deleteRange', options, 'none');
     this.#changed(native.txnDeleteRange(this._draft(), ...bounds(keys)));
   }
 

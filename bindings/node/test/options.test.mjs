@@ -31,12 +31,15 @@ test('with the defaults of 0.5, a slip cannot widen a write', async (t) => {
     () => kv.batch().deleteRange({ prefix: '' }).apply(),
     () => kv.transact((tx) => tx.deleteRange({ start: 'a', stop: 'b' })),
     () => kv.transact((tx) => tx.deleteRange({ prefix: '' })),
+    () => kv.transact((tx) => tx.deleteRange({ start: 'a' }, { end: 'b' })),
+    () => kv.transact((tx) => tx.delete('b', { fence: {} })),
+    () => kv.deleteRange({ start: 'a', end: undefined }),
     () => kv.put('b', 'lost', { fence: undefined }),
     () => kv.put('b', 'lost', { fence: null }),
     () => kv.put('b', 'lost', { fenec: {} }),
     () => kv.delete('b', AbortSignal.abort()),
   ]) {
-    await assert.rejects(async () => slip(), /unknown option|no bounds|fence|signal/, String(slip));
+    await assert.rejects(async () => slip(), /unknown option|no bounds|fence|signal|undefined/, String(slip));
     assert.equal(String((await kv.get('b')).value), 'kept');
   }
   assert.equal(await kv.deleteRange({ start: '\0' }), 1);

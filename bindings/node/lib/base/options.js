@@ -11,6 +11,7 @@ const PAGE = ['limit', 'reverse', 'keysOnly'];
 const READ = [...CALL, 'stale', 'stalenessMs', 'leaseRead', 'revision'];
 
 const KNOWN = {
+  none: /** @type {string[]} */ ([]),
   call: CALL,
   signal: ['signal'],
   keys: KEYS,
@@ -70,9 +71,14 @@ function checkKnown(rules, where, options, kind = 'call') {
   for (const name of Object.keys(options)) {
     if (!KNOWN[kind].includes(name)) {
       const shown = name.slice(0, 40).replace(/\p{Cc}/gu, '?');
-      refuseOrWarn(rules, `${where}: unknown option "${shown}"; the options are ${KNOWN[kind].join(', ')}`);
-    } else if (name === 'fence' && Reflect.get(options, name) === undefined) {
+      const known = kind === 'none' ? 'it has no options' : `the options are ${KNOWN[kind].join(', ')}`;
+      refuseOrWarn(rules, `${where}: unknown option "${shown}"; ${known}`);
+    } else if (Reflect.get(options, name) !== undefined) {
+      continue;
+    } else if (name === 'fence') {
       refuseOrWarn(rules, `${where}: fence is undefined; leave it out for an unfenced write`);
+    } else if (kind === 'keys' && Reflect.get(options, 'prefix') === undefined) {
+      refuseOrWarn(rules, `${where}: ${name} is undefined; leave it out for a range without that bound`);
     }
   }
 }

@@ -198,8 +198,10 @@ class Stores {
         get closed() { return node.closed; },
         get interceptors() { return node.interceptors; },
       };
-      setRelease(handle, node.release);
-      if (serial !== 0) nameStore(handle, name, node.handle);
+      if (serial !== 0) {
+        setRelease(handle, node.release);
+        nameStore(handle, name, node.handle);
+      }
       const store = new Store(owner, name);
       setNodeOf(store, this.#face);
       this.#known.set(serial, { owner, store });

@@ -28,15 +28,15 @@ def to_optional_seconds(duration: Duration | None, what: str = "timeout") -> flo
 def to_nanoseconds(duration: Duration | None, what: str | None = None) -> int:
     """None is 0, which means the default.
 
-    Without `what`, it is the timeout of an operation. The engine gets one of zero or less as -1, and refuses it with
-    the error that the node's defaults choose.
+    Without `what`, it is the timeout of an operation. The engine gets one of zero or less as a negative number, and
+    refuses it with the error that the node's defaults choose.
     """
     if duration is None:
         return 0
     seconds = duration if type(duration) is float or type(duration) is int else to_seconds(duration, what or "timeout")
     if not seconds > 0:  # also NaN
         if what is None and seconds <= 0:
-            return -1
+            return int(max(seconds * 1e9, -_NANOSECONDS_MAX)) or -1
         raise InvalidArgument(f"{what or 'timeout'} is {seconds}; it must be more than 0 seconds")
     nanoseconds = seconds * 1e9
     return _NANOSECONDS_MAX if nanoseconds >= _NANOSECONDS_MAX else int(nanoseconds) or 1

@@ -33,8 +33,7 @@ class Batch(_batch.BatchBuilder):
 
     async def apply(self, *, fence: Fence | None = UNFENCED, timeout: Duration | None = None) -> BatchResult:
         """As `aspen.Batch.apply`."""
-        fence = given_fence(self._node._release, fence)
-        return await run(self._call(timeout, fence))
+        return await run(self._call(timeout, given_fence(self._release, fence)))
 
 
 class KeyValue(Namespace):
@@ -130,7 +129,7 @@ class KeyValue(Namespace):
 
     def batch(self) -> Batch:
         """As `aspen.KeyValue.batch`; `await` its `apply`."""
-        return Batch(self._node._native)
+        return Batch(self._node._native, self._node._release)
 
     async def transact(
         self,

@@ -299,11 +299,11 @@ class BatchBuilder(Builder):
     applied more than once.
     """
 
-    __slots__ = ("_node",)
+    __slots__ = ("_node", "_release")
 
-    def __init__(self, node: _native.Node) -> None:
+    def __init__(self, node: _native.Node, release: str = "") -> None:
         super().__init__(node.store_name)
-        self._node = node
+        self._node, self._release = node, release
 
     def _call(self, timeout: Duration | None, fence: Fence | None) -> Call[BatchResult]:
         node, timeout_ns = self._node, to_nanoseconds(timeout)

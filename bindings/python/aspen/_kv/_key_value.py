@@ -41,8 +41,7 @@ class Batch(_batch.BatchBuilder):
 
         Errors: LimitExceeded, InvalidArgument (an empty key), NotFound (a lease), QuotaExceeded, Compacted.
         """
-        fence = given_fence(self._node._release, fence)
-        return run(self._call(timeout, fence))
+        return run(self._call(timeout, given_fence(self._release, fence)))
 
 
 class KeyValue(Namespace):
@@ -181,7 +180,7 @@ class KeyValue(Namespace):
     def batch(self) -> Batch:
         # asyncio doc: As `aspen.KeyValue.batch`; `await` its `apply`.
         """An empty transaction: `node.kv.batch().check(k, ABSENT).put(k, v).delete(j).apply()`."""
-        return Batch(self._node._native)
+        return Batch(self._node._native, self._node._release)
 
     def transact(
         self,

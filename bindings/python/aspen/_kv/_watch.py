@@ -6,10 +6,10 @@ from threading import get_ident
 from typing import Self
 
 from .._base import _gevent
-from .._base._durations import Duration
+from .._base._durations import Duration, to_optional_seconds
 from .._base._lifetime import ExcType, Traceback
 from .._base._run import run
-from ..errors import AspenError
+from ..errors import AspenError, DeadlineExceeded
 from . import _changes
 from ._changes import Event, WatchBatch
 
@@ -43,7 +43,10 @@ class Watch(_changes.WatchBase):
 
     def _next_batch(self, timeout: Duration | None) -> WatchBatch:
         fetch = self._fetch(timeout)
-        return self._kept() or run(fetch)
+        try:
+            return self._kept() or run(fetch)
+        except DeadlineExceeded:
+            raise DeadlineExceeded(f"no change within {to_optional_seconds(timeout)} s", applied="no") from None
 
     def __iter__(self) -> Self:
         return self
