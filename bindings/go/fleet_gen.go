@@ -125,6 +125,7 @@ type apiSupervisorOptions struct {
 	where    []string
 	settings []string
 	payloads [][]byte
+	rights   []string
 }
 
 type apiSupervisorAddOptions struct {
@@ -134,6 +135,7 @@ type apiSupervisorAddOptions struct {
 	settings []string
 	life     uint64
 	payloads [][]byte
+	rights   []string
 }
 
 type apiDaemonGroupEventOptions struct {
@@ -167,6 +169,7 @@ func apiDaemonSupervise(ctx context.Context, node *Node, name string, children [
 	where := own.where
 	settings := own.settings
 	payloads := own.payloads
+	rights := own.rights
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -184,6 +187,7 @@ func apiDaemonSupervise(ctx context.Context, node *Node, name string, children [
 	cWhere := in.textList("where", where)
 	cSettings := in.textList("settings", settings)
 	cPayloads := in.bytesList("payloads", payloads)
+	cRights := in.textList("rights", rights)
 	options := C.aspen_supervisor_options_t{struct_size: C.sizeof_aspen_supervisor_options_t, timeout_ns: timeout(ctx)}
 	options.strategy = cStrategy
 	options.restarts_max = cRestartsMax
@@ -197,6 +201,7 @@ func apiDaemonSupervise(ctx context.Context, node *Node, name string, children [
 	options.where, options.where_count = cWhere, C.size_t(len(where))
 	options.settings, options.settings_count = cSettings, C.size_t(len(settings))
 	options.payloads, options.payloads_count = cPayloads, C.size_t(len(payloads))
+	options.rights, options.rights_count = cRights, C.size_t(len(rights))
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_supervise(node.pointer, cName, cChildren, C.size_t(len(children)), cKinds, C.size_t(len(kinds)), &options, queue, tag, op)
 	})
@@ -216,6 +221,7 @@ func apiDaemonSupervisorAdd(ctx context.Context, node *Node, name string, childr
 	settings := own.settings
 	life := own.life
 	payloads := own.payloads
+	rights := own.rights
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -227,6 +233,7 @@ func apiDaemonSupervisorAdd(ctx context.Context, node *Node, name string, childr
 	cSettings := in.textList("settings", settings)
 	cLife := C.uint64_t(life)
 	cPayloads := in.bytesList("payloads", payloads)
+	cRights := in.textList("rights", rights)
 	options := C.aspen_supervisor_add_options_t{struct_size: C.sizeof_aspen_supervisor_add_options_t, timeout_ns: timeout(ctx)}
 	options.restarts, options.restarts_count = cRestarts, C.size_t(len(restarts))
 	options.tags, options.tags_count = cTags, C.size_t(len(tags))
@@ -234,6 +241,7 @@ func apiDaemonSupervisorAdd(ctx context.Context, node *Node, name string, childr
 	options.settings, options.settings_count = cSettings, C.size_t(len(settings))
 	options.life = cLife
 	options.payloads, options.payloads_count = cPayloads, C.size_t(len(payloads))
+	options.rights, options.rights_count = cRights, C.size_t(len(rights))
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_supervisor_add(node.pointer, cName, cChildren, C.size_t(len(children)), cKinds, C.size_t(len(kinds)), &options, queue, tag, op)
 	})

@@ -16,6 +16,8 @@ type ScheduleOptions struct {
 	TimeZone string // of Cron, such as Europe/Berlin: UTC if empty
 	Missed   string // how the ticks of an outage fire: "once" (the default), "skip" or "all"
 	Overlap  string // a tick while the last job is unfinished: "allow" (the default) or "skip"
+	// Unless all three are nil, the job gets only these rights, as in SubmitOptions.
+	Allow, Secrets, Paths []string
 }
 
 // HookOptions describe a hook, which watches the members if Members is set, and otherwise the keys with Prefix.
@@ -39,7 +41,8 @@ func (j *Jobs) Schedule(ctx context.Context, kind string, payload any, o Schedul
 	if err != nil {
 		return err
 	}
-	return apiJobsScheduleSet(ctx, j.node, kind, triggerName(o.Name), body.Data, body.JSON, o)
+	return apiJobsScheduleSet(ctx, j.node, kind, triggerName(o.Name), body.Data, body.JSON, o,
+		jobRights{o.Allow, o.Secrets, o.Paths}.areStated())
 }
 
 // Unschedule removes a schedule. Error: ErrNotFound.

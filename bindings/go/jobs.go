@@ -40,6 +40,14 @@ type SubmitOptions struct {
 	Paths   []string // each PATH or PATH:rw
 }
 
+type jobRights struct {
+	Allow   []string `json:"allow,omitempty"`
+	Secrets []string `json:"secrets,omitempty"`
+	Paths   []string `json:"paths,omitempty"`
+}
+
+func (r jobRights) areStated() bool { return r.Allow != nil || r.Secrets != nil || r.Paths != nil }
+
 // A Signal is what Job.Signal sends.
 type Signal struct {
 	Name  string
@@ -50,7 +58,7 @@ type Signal struct {
 func (o SubmitOptions) sent(out outgoing) (SubmitOptions, apiJobsSubmitOptions, error) {
 	o.Headers = out.headers
 	own := apiJobsSubmitOptions{after: o.After, headersOptional: out.optional}
-	own.confined = o.Allow != nil || o.Secrets != nil || o.Paths != nil
+	own.confined = jobRights{o.Allow, o.Secrets, o.Paths}.areStated()
 	if o.Signal == nil {
 		return o, own, nil
 	}

@@ -222,6 +222,10 @@ type apiJobsInfo struct {
 	json        bool
 	resultBlob  string
 	headers     map[string]string
+	rights      string
+	allow       []string
+	secrets     []string
+	paths       []string
 }
 
 func apiCopyJobsInfo(from *C.aspen_jobs_info_t, texts *apiTexts) apiJobsInfo {
@@ -246,6 +250,10 @@ func apiCopyJobsInfo(from *C.aspen_jobs_info_t, texts *apiTexts) apiJobsInfo {
 		apiBool(from.json),
 		texts.get(6, from.result_blob),
 		apiHeaders(from.headers, from.headers_count),
+		texts.get(7, from.rights),
+		apiStrings(from.allow, from.allow_count),
+		apiStrings(from.secrets, from.secrets_count),
+		apiStrings(from.paths, from.paths_count),
 	}
 }
 
@@ -391,6 +399,7 @@ type apiJobsRequest struct {
 	secrets      []string
 	paths        []string
 	namesRelease bool
+	inherited    bool
 }
 
 func apiCopyJobsRequest(from *C.aspen_jobs_request_t, texts *apiTexts) apiJobsRequest {
@@ -413,6 +422,7 @@ func apiCopyJobsRequest(from *C.aspen_jobs_request_t, texts *apiTexts) apiJobsRe
 		apiStrings(from.secrets, from.secrets_count),
 		apiStrings(from.paths, from.paths_count),
 		apiBool(from.names_release),
+		apiBool(from.inherited),
 	}
 }
 
@@ -523,6 +533,7 @@ type apiJobsWorkOptions struct {
 	stepCancelGrace time.Duration
 	confines        bool
 	allow           []string
+	requiresRights  bool
 }
 
 // apiJobsSubmit submits one job per payload, all or none. Completes when they are durable.
@@ -950,7 +961,7 @@ func apiJobsKinds(ctx context.Context, node *Node, after string) (result []apiJo
 }
 
 // apiJobsScheduleSet creates or replaces a schedule. If its times are unchanged, so is its next tick.
-func apiJobsScheduleSet(ctx context.Context, node *Node, kind string, name string, payload []byte, json bool, given ScheduleOptions) error {
+func apiJobsScheduleSet(ctx context.Context, node *Node, kind string, name string, payload []byte, json bool, given ScheduleOptions, confined bool) error {
 	priority := int64(given.Priority)
 	tags := []string(given.Tags)
 	attemptsMax := uint32(given.AttemptsMax)
@@ -962,6 +973,9 @@ func apiJobsScheduleSet(ctx context.Context, node *Node, kind string, name strin
 	timeZone := string(given.TimeZone)
 	missed := string(given.Missed)
 	overlap := string(given.Overlap)
+	allow := []string(given.Allow)
+	secrets := []string(given.Secrets)
+	paths := []string(given.Paths)
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -979,6 +993,10 @@ func apiJobsScheduleSet(ctx context.Context, node *Node, kind string, name strin
 	cTimeZone := in.optionalText("timeZone", timeZone)
 	cMissed := in.optionalText("missed", missed)
 	cOverlap := in.optionalText("overlap", overlap)
+	cAllow := in.textList("allow", allow)
+	cSecrets := in.textList("secrets", secrets)
+	cPaths := in.textList("paths", paths)
+	cConfined := apiFlag(confined)
 	options := C.aspen_jobs_schedule_options_t{struct_size: C.sizeof_aspen_jobs_schedule_options_t, timeout_ns: timeout(ctx)}
 	options.priority = cPriority
 	options.tags, options.tags_count = cTags, C.size_t(len(tags))
@@ -991,6 +1009,10 @@ func apiJobsScheduleSet(ctx context.Context, node *Node, kind string, name strin
 	options.time_zone = cTimeZone
 	options.missed = cMissed
 	options.overlap = cOverlap
+	options.allow, options.allow_count = cAllow, C.size_t(len(allow))
+	options.secrets, options.secrets_count = cSecrets, C.size_t(len(secrets))
+	options.paths, options.paths_count = cPaths, C.size_t(len(paths))
+	options.confined = cConfined
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_jobs_schedule_set(node.pointer, cKind, cName, unsafe.Pointer(&cPayload[0]), C.size_t(len(payload)), cJson, &options, queue, tag, op)
 	})
@@ -1152,6 +1174,7 @@ func apiJobsWork(ctx context.Context, node *Node, kind string, given JobWorkerOp
 	stepCancelGrace := own.stepCancelGrace
 	confines := own.confines
 	allow := own.allow
+	requiresRights := own.requiresRights
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -1175,6 +1198,7 @@ func apiJobsWork(ctx context.Context, node *Node, kind string, given JobWorkerOp
 	cStepCancelGraceNs := C.int64_t(stepCancelGrace)
 	cConfines := apiFlag(confines)
 	cAllow := in.textList("allow", allow)
+	cRequiresRights := apiFlag(requiresRights)
 	options := C.aspen_jobs_work_options_t{struct_size: C.sizeof_aspen_jobs_work_options_t, timeout_ns: timeout(ctx)}
 	options.concurrency = cConcurrency
 	options.lease_ns = cLeaseNs
@@ -1196,6 +1220,7 @@ func apiJobsWork(ctx context.Context, node *Node, kind string, given JobWorkerOp
 	options.step_cancel_grace_ns = cStepCancelGraceNs
 	options.confines = cConfines
 	options.allow, options.allow_count = cAllow, C.size_t(len(allow))
+	options.requires_rights = cRequiresRights
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_jobs_work(node.pointer, cKind, &options, queue, tag, op)
 	})
@@ -1434,7 +1459,7 @@ func apiJobsWorkerWait(ctx context.Context, handle *apiJobsWorker, token uint64,
 
 // apiJobsWorkerStart a step that submits a child job once, and whose value is the child's id. A child
 // that has not ended when the workflow ends is cancelled.
-func apiJobsWorkerStart(ctx context.Context, handle *apiJobsWorker, token uint64, kind string, payload []byte, json bool, priority int64, tags []string, attemptsMax uint32, backoff time.Duration, attemptTimeout time.Duration, retention time.Duration) (result apiJobsStep, err error) {
+func apiJobsWorkerStart(ctx context.Context, handle *apiJobsWorker, token uint64, kind string, payload []byte, json bool, priority int64, tags []string, attemptsMax uint32, backoff time.Duration, attemptTimeout time.Duration, retention time.Duration, allow []string, secrets []string, paths []string, confined bool) (result apiJobsStep, err error) {
 	var in apiInputs
 	defer in.release(handle)
 	cToken := C.uint64_t(token)
@@ -1447,6 +1472,10 @@ func apiJobsWorkerStart(ctx context.Context, handle *apiJobsWorker, token uint64
 	cBackoffNs := C.int64_t(backoff)
 	cAttemptTimeoutNs := C.int64_t(attemptTimeout)
 	cRetentionNs := C.int64_t(retention)
+	cAllow := in.textList("allow", allow)
+	cSecrets := in.textList("secrets", secrets)
+	cPaths := in.textList("paths", paths)
+	cConfined := apiFlag(confined)
 	options := C.aspen_jobs_child_options_t{struct_size: C.sizeof_aspen_jobs_child_options_t, timeout_ns: timeout(ctx)}
 	options.priority = cPriority
 	options.tags, options.tags_count = cTags, C.size_t(len(tags))
@@ -1454,6 +1483,10 @@ func apiJobsWorkerStart(ctx context.Context, handle *apiJobsWorker, token uint64
 	options.backoff_ns = cBackoffNs
 	options.attempt_timeout_ns = cAttemptTimeoutNs
 	options.retention_ns = cRetentionNs
+	options.allow, options.allow_count = cAllow, C.size_t(len(allow))
+	options.secrets, options.secrets_count = cSecrets, C.size_t(len(secrets))
+	options.paths, options.paths_count = cPaths, C.size_t(len(paths))
+	options.confined = cConfined
 	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_jobs_worker_start(handle.pointer, cToken, cKind, unsafe.Pointer(&cPayload[0]), C.size_t(len(payload)), cJson, &options, queue, tag, op)
 	})
@@ -1615,6 +1648,22 @@ func apiJobsWorkerConfigure(handle *apiJobsWorker, token uint64, command uint64,
 	cRetentionNs := C.int64_t(retention)
 	return in.answer(func() C.int32_t {
 		return C.aspen_jobs_worker_configure(handle.pointer, cToken, cCommand, cPriority, cTags, C.size_t(len(tags)), cAttemptsMax, cBackoffNs, cAttemptTimeoutNs, cRetentionNs)
+	})
+}
+
+// apiJobsWorkerConfine states the rights of the child that is issued next under this number, as the
+// options of aspen_jobs_submit do. Call it after aspen_jobs_worker_configure. It needs cluster version 7.
+// Does not wait, and ignores a request that has ended.
+func apiJobsWorkerConfine(handle *apiJobsWorker, token uint64, command uint64, allow []string, secrets []string, paths []string) error {
+	var in apiInputs
+	defer in.release(handle)
+	cToken := C.uint64_t(token)
+	cCommand := C.uint64_t(command)
+	cAllow := in.textList("allow", allow)
+	cSecrets := in.textList("secrets", secrets)
+	cPaths := in.textList("paths", paths)
+	return in.answer(func() C.int32_t {
+		return C.aspen_jobs_worker_confine(handle.pointer, cToken, cCommand, cAllow, C.size_t(len(allow)), cSecrets, C.size_t(len(secrets)), cPaths, C.size_t(len(paths)))
 	})
 }
 

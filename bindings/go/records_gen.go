@@ -178,6 +178,18 @@ type JobInfo struct {
 
 	// empty in a list
 	Headers map[string]string
+
+	// stated, or inherited as a limit from the job that made it; empty without any, and in a list
+	Rights string
+
+	// the permissions among those rights
+	Allow []string
+
+	// the secrets among them
+	Secrets []string
+
+	// the paths among them
+	Paths []string
 }
 
 func toJobInfo(from apiJobsInfo) JobInfo {
@@ -201,6 +213,10 @@ func toJobInfo(from apiJobsInfo) JobInfo {
 		Body{from.payload, from.json},
 		from.resultBlob,
 		from.headers,
+		from.rights,
+		from.allow,
+		from.secrets,
+		from.paths,
 	}
 }
 

@@ -227,6 +227,7 @@ func apiScopeSupervise(ctx context.Context, handle *apiScope, name string, child
 	where := own.where
 	settings := own.settings
 	payloads := own.payloads
+	rights := own.rights
 	var in apiInputs
 	defer in.release(handle)
 	cName := in.text("name", name)
@@ -244,6 +245,7 @@ func apiScopeSupervise(ctx context.Context, handle *apiScope, name string, child
 	cWhere := in.textList("where", where)
 	cSettings := in.textList("settings", settings)
 	cPayloads := in.bytesList("payloads", payloads)
+	cRights := in.textList("rights", rights)
 	options := C.aspen_supervisor_options_t{struct_size: C.sizeof_aspen_supervisor_options_t, timeout_ns: timeout(ctx)}
 	options.strategy = cStrategy
 	options.restarts_max = cRestartsMax
@@ -257,6 +259,7 @@ func apiScopeSupervise(ctx context.Context, handle *apiScope, name string, child
 	options.where, options.where_count = cWhere, C.size_t(len(where))
 	options.settings, options.settings_count = cSettings, C.size_t(len(settings))
 	options.payloads, options.payloads_count = cPayloads, C.size_t(len(payloads))
+	options.rights, options.rights_count = cRights, C.size_t(len(rights))
 	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_scope_supervise(handle.pointer, cName, cChildren, C.size_t(len(children)), cKinds, C.size_t(len(kinds)), &options, queue, tag, op)
 	})

@@ -4,6 +4,7 @@ package aspen
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
@@ -50,7 +51,9 @@ type JobChildOptions struct {
 	Tags           []string      // only a worker that has all of them runs the job
 	AttemptsMax    uint32        // failed attempts before the job fails, which is an exit: 1 by default
 	AttemptTimeout time.Duration // after so long an attempt fails
-	Shutdown       time.Duration // how long a restart waits for the cancelled handler to return: 5 s by default
+	Shutdown       time.Duration // how long a restart waits for the job's handler and descendants: 5 s by default
+	// Unless all three are nil, the job gets only these rights, as in SubmitOptions.
+	Allow, Secrets, Paths []string
 }
 
 // JobChild returns a job as a supervisor's child. Each start submits a new job, whose id is DaemonMember.Job. The
@@ -96,6 +99,19 @@ func (c Child) settings() (string, []byte, error) {
 	return strings.Join(words, " "), payload.Data, nil
 }
 
+// rights returns them as the engine takes them: empty unless the child is a job that states some.
+func (c Child) rights() string {
+	if c.job == nil {
+		return ""
+	}
+	rights := jobRights{c.job.Allow, c.job.Secrets, c.job.Paths}
+	if !rights.areStated() {
+		return ""
+	}
+	text, _ := json.Marshal(rights) // lists of strings cannot fail
+	return string(text)
+}
+
 // childLists has one entry in each list for the children on all levels.
 type childLists struct {
 	names, kinds []string
@@ -111,7 +127,7 @@ func (l *childLists) add(prefix string, children ...Child) error {
 		l.names, l.kinds = append(l.names, prefix+c.Name), append(l.kinds, c.Kind)
 		l.restarts, l.tags = append(l.restarts, string(c.Restart)), append(l.tags, strings.Join(c.Tags, " "))
 		l.where, l.settings = append(l.where, c.Where), append(l.settings, settings)
-		l.payloads = append(l.payloads, payload)
+		l.payloads, l.rights = append(l.payloads, payload), append(l.rights, c.rights())
 		if err := l.add(prefix+c.Name+"/", c.children...); err != nil {
 			return err
 		}
@@ -153,6 +169,7 @@ func (g *DaemonGroup) Add(ctx context.Context, child Child) error {
 	}
 	_, err := apiDaemonSupervisorAdd(ctx, g.node, g.name, l.names, l.kinds, apiSupervisorAddOptions{
 		restarts: l.restarts, tags: l.tags, where: l.where, settings: l.settings, payloads: l.payloads, life: g.life,
+		rights: l.rights,
 	})
 	return err
 }

@@ -87,6 +87,8 @@ type ChildOptions[T any] struct {
 	JobOptions
 	// Compensate is called with the child's result if the workflow later fails or is cancelled.
 	Compensate func(context.Context, T) error
+	// Unless all three are nil, the job gets only these rights, as in SubmitOptions.
+	Allow, Secrets, Paths []string
 }
 
 // ChildWith is Workflow.Child with a compensation, for a result of type T, which is checked as Decode does.
@@ -97,6 +99,7 @@ func ChildWith[T any](flow *Workflow, kind string, payload any, options ...Child
 func typedChild[T any](kind string, payload any, o ChildOptions[T], place string) *command {
 	child := childCommand(apiJobsCommandChild, kind, payload, &o.JobOptions, place)
 	child.compensate = compensation(o.Compensate, decodeReceived[T])
+	child.rights = jobRights{o.Allow, o.Secrets, o.Paths}
 	return child
 }
 

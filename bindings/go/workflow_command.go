@@ -39,6 +39,7 @@ type command struct {
 	data             Body
 	duration         time.Duration
 	options          *JobOptions // of a child, or a step's policy
+	rights           jobRights   // of a child
 	cancelGrace      time.Duration
 	place            string
 	invalid          error // why it cannot be issued
@@ -131,6 +132,11 @@ func (w *Workflow) send(c *command, number uint64) error {
 	if o := c.options; o != nil && !strings.Contains(c.name, "\x00") {
 		if err := apiJobsWorkerConfigure(w.handle, w.token, number, int64(o.Priority), o.Tags, o.AttemptsMax, o.Backoff,
 			o.AttemptTimeout, o.Retention); err != nil {
+			return err
+		}
+	}
+	if r := c.rights; r.areStated() && !strings.Contains(c.name, "\x00") {
+		if err := apiJobsWorkerConfine(w.handle, w.token, number, r.Allow, r.Secrets, r.Paths); err != nil {
 			return err
 		}
 	}

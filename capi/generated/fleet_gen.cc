@@ -129,24 +129,24 @@ int32_t aspen_daemon_supervise(aspen_node_t* node, const char* name, const char*
   capi::ModuleCall in({.name = "daemon_supervise"}, node, queue, tag, op);
   const auto given = in.options(options);
   in.about({name});
-  return in.submit(
-      &aspen::daemon::Fleet::supervise,
-      std::tuple{in.text("name", name), in.text_list("children", children, children_count),
-                 in.text_list("kinds", kinds, kinds_count),
-                 aspen::daemon::SupervisorOptions{
-                     .strategy = in.optional_text("strategy", given.strategy),
-                     .restarts_max = given.restarts_max,
-                     .period = in.duration("period_ns", given.period_ns),
-                     .backoff = in.duration("backoff_ns", given.backoff_ns),
-                     .backoff_max = in.duration("backoff_max_ns", given.backoff_max_ns),
-                     .restarts = in.text_list("restarts", given.restarts, given.restarts_count),
-                     .tags = in.text_list("tags", given.tags, given.tags_count),
-                     .spread = in.optional_text("spread", given.spread),
-                     .is_volatile = given.is_volatile != 0,
-                     .where = in.text_list("where", given.where, given.where_count),
-                     .settings = in.text_list("settings", given.settings, given.settings_count),
-                     .payloads = in.bytes_list("payloads", given.payloads, given.payloads_count)}},
-      &export_daemon_group);
+  return in.submit(&aspen::daemon::Fleet::supervise,
+                   std::tuple{in.text("name", name), in.text_list("children", children, children_count),
+                              in.text_list("kinds", kinds, kinds_count),
+                              aspen::daemon::SupervisorOptions{
+                                  .strategy = in.optional_text("strategy", given.strategy),
+                                  .restarts_max = given.restarts_max,
+                                  .period = in.duration("period_ns", given.period_ns),
+                                  .backoff = in.duration("backoff_ns", given.backoff_ns),
+                                  .backoff_max = in.duration("backoff_max_ns", given.backoff_max_ns),
+                                  .restarts = in.text_list("restarts", given.restarts, given.restarts_count),
+                                  .tags = in.text_list("tags", given.tags, given.tags_count),
+                                  .spread = in.optional_text("spread", given.spread),
+                                  .is_volatile = given.is_volatile != 0,
+                                  .where = in.text_list("where", given.where, given.where_count),
+                                  .settings = in.text_list("settings", given.settings, given.settings_count),
+                                  .payloads = in.bytes_list("payloads", given.payloads, given.payloads_count),
+                                  .rights = in.text_list("rights", given.rights, given.rights_count)}},
+                   &export_daemon_group);
 }
 
 int32_t aspen_daemon_supervisor_add(aspen_node_t* node, const char* name, const char* const* children,
@@ -156,18 +156,18 @@ int32_t aspen_daemon_supervisor_add(aspen_node_t* node, const char* name, const 
   capi::ModuleCall in({.name = "daemon_supervisor_add"}, node, queue, tag, op);
   const auto given = in.options(options);
   in.about({name});
-  return in.submit(
-      &aspen::daemon::Fleet::add_children,
-      std::tuple{in.text("name", name), in.text_list("children", children, children_count),
-                 in.text_list("kinds", kinds, kinds_count),
-                 aspen::daemon::ChildOptions{
-                     .restarts = in.text_list("restarts", given.restarts, given.restarts_count),
-                     .tags = in.text_list("tags", given.tags, given.tags_count),
-                     .where = in.text_list("where", given.where, given.where_count),
-                     .settings = in.text_list("settings", given.settings, given.settings_count),
-                     .life = given.life,
-                     .payloads = in.bytes_list("payloads", given.payloads, given.payloads_count)}},
-      &export_daemon_group);
+  return in.submit(&aspen::daemon::Fleet::add_children,
+                   std::tuple{in.text("name", name), in.text_list("children", children, children_count),
+                              in.text_list("kinds", kinds, kinds_count),
+                              aspen::daemon::ChildOptions{
+                                  .restarts = in.text_list("restarts", given.restarts, given.restarts_count),
+                                  .tags = in.text_list("tags", given.tags, given.tags_count),
+                                  .where = in.text_list("where", given.where, given.where_count),
+                                  .settings = in.text_list("settings", given.settings, given.settings_count),
+                                  .life = given.life,
+                                  .payloads = in.bytes_list("payloads", given.payloads, given.payloads_count),
+                                  .rights = in.text_list("rights", given.rights, given.rights_count)}},
+                   &export_daemon_group);
 }
 
 int32_t aspen_daemon_supervisor_remove(aspen_node_t* node, const char* name, const char* child,

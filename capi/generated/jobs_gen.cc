@@ -118,6 +118,10 @@ void export_jobs_info(capi::RecordStore& store, const aspen::jobs::Info& from, a
   store.set(from.json, to.json);
   store.set(from.result_blob, to.result_blob);
   store.set(from.headers, to.headers, to.headers_count);
+  store.set(from.rights, to.rights);
+  store.set(from.allow, to.allow, to.allow_count);
+  store.set(from.secrets, to.secrets, to.secrets_count);
+  store.set(from.paths, to.paths, to.paths_count);
 }
 
 void export_jobs_failure(capi::RecordStore& store, const aspen::jobs::Failure& from,
@@ -197,6 +201,7 @@ void export_jobs_request(capi::RecordStore& store, const aspen::jobs::Request& f
   store.set(from.secrets, to.secrets, to.secrets_count);
   store.set(from.paths, to.paths, to.paths_count);
   store.set(from.names_release, to.names_release);
+  store.set(from.inherited, to.inherited);
 }
 
 void export_jobs_ticket(capi::RecordStore& store, const aspen::jobs::AttemptTicket& from,
@@ -597,7 +602,11 @@ int32_t aspen_jobs_schedule_set(aspen_node_t* node, const char* kind, const char
                      .cron = in.optional_text("cron", given.cron),
                      .time_zone = in.optional_text("time_zone", given.time_zone),
                      .missed = in.optional_text("missed", given.missed),
-                     .overlap = in.optional_text("overlap", given.overlap)}},
+                     .overlap = in.optional_text("overlap", given.overlap),
+                     .allow = in.text_list("allow", given.allow, given.allow_count),
+                     .secrets = in.text_list("secrets", given.secrets, given.secrets_count),
+                     .paths = in.text_list("paths", given.paths, given.paths_count),
+                     .confined = given.confined != 0}},
       capi::Plain{});
 }
 
@@ -696,7 +705,8 @@ int32_t aspen_jobs_work(aspen_node_t* node, const char* kind, const aspen_jobs_w
                      .step_timeout = in.duration("step_timeout_ns", given.step_timeout_ns),
                      .step_cancel_grace = in.duration("step_cancel_grace_ns", given.step_cancel_grace_ns),
                      .confines = given.confines != 0,
-                     .allow = in.text_list("allow", given.allow, given.allow_count)}},
+                     .allow = in.text_list("allow", given.allow, given.allow_count),
+                     .requires_rights = given.requires_rights != 0}},
       &kJobsWorkerKind);
 }
 
@@ -841,7 +851,11 @@ int32_t aspen_jobs_worker_start(aspen_jobs_worker_t* jobs_worker, uint64_t token
                      .attempts_max = given.attempts_max,
                      .backoff = in.duration("backoff_ns", given.backoff_ns),
                      .attempt_timeout = in.duration("attempt_timeout_ns", given.attempt_timeout_ns),
-                     .retention = in.duration("retention_ns", given.retention_ns)}},
+                     .retention = in.duration("retention_ns", given.retention_ns),
+                     .allow = in.text_list("allow", given.allow, given.allow_count),
+                     .secrets = in.text_list("secrets", given.secrets, given.secrets_count),
+                     .paths = in.text_list("paths", given.paths, given.paths_count),
+                     .confined = given.confined != 0}},
       &export_jobs_step);
 }
 
@@ -934,6 +948,16 @@ int32_t aspen_jobs_worker_configure(aspen_jobs_worker_t* jobs_worker, uint64_t t
                             attempts_max, in.duration("backoff_ns", backoff_ns),
                             in.duration("attempt_timeout_ns", attempt_timeout_ns),
                             in.duration("retention_ns", retention_ns)});
+}
+
+int32_t aspen_jobs_worker_confine(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint64_t command,
+                                  const char* const* allow, size_t allow_count, const char* const* secrets,
+                                  size_t secrets_count, const char* const* paths, size_t paths_count) {
+  capi::ModuleAnswer in(jobs_worker);
+  return in.post(
+      &aspen::jobs::Jobs::confine,
+      std::tuple{in.handle_id(), token, command, in.text_list("allow", allow, allow_count),
+                 in.text_list("secrets", secrets, secrets_count), in.text_list("paths", paths, paths_count)});
 }
 
 int32_t aspen_jobs_worker_cancel_grace(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint64_t command,

@@ -147,7 +147,8 @@ int32_t aspen_scope_supervise(aspen_scope_t* scope, const char* name, const char
                      .is_volatile = given.is_volatile != 0,
                      .where = in.text_list("where", given.where, given.where_count),
                      .settings = in.text_list("settings", given.settings, given.settings_count),
-                     .payloads = in.bytes_list("payloads", given.payloads, given.payloads_count)}},
+                     .payloads = in.bytes_list("payloads", given.payloads, given.payloads_count),
+                     .rights = in.text_list("rights", given.rights, given.rights_count)}},
       &export_scope_group);
 }
 

@@ -3574,6 +3574,9 @@ typedef struct aspen_supervisor_options {
   size_t settings_count;
   const aspen_bytes_t* payloads; /* per child: the payload, if it is a job */
   size_t payloads_count;
+  const char* const* rights; /* per child: empty, or a job's rights as a JSON object with the lists allow,
+                                secrets and paths */
+  size_t rights_count;
 } aspen_supervisor_options_t;
 ASPEN_API void aspen_supervisor_options_init(aspen_supervisor_options_t* options, size_t struct_size);
 
@@ -3602,6 +3605,8 @@ typedef struct aspen_supervisor_add_options {
   uint64_t life;                 /* if not 0, NOT_FOUND unless the supervisor has this life */
   const aspen_bytes_t* payloads; /* per child, as when a supervisor is created */
   size_t payloads_count;
+  const char* const* rights; /* likewise */
+  size_t rights_count;
 } aspen_supervisor_add_options_t;
 ASPEN_API void aspen_supervisor_add_options_init(aspen_supervisor_add_options_t* options, size_t struct_size);
 
@@ -4339,6 +4344,14 @@ typedef struct aspen_jobs_info {
   const char* result_blob;       /* the digest of a large result */
   const aspen_header_t* headers; /* empty in a list */
   size_t headers_count;
+  const char* rights; /* stated, or inherited as a limit from the job that made it; empty without any, and in
+                         a list */
+  const char* const* allow; /* the permissions among those rights */
+  size_t allow_count;
+  const char* const* secrets; /* the secrets among them */
+  size_t secrets_count;
+  const char* const* paths; /* the paths among them */
+  size_t paths_count;
 } aspen_jobs_info_t;
 ASPEN_API const aspen_jobs_info_t* aspen_op_jobs_info(const aspen_op_t* op);
 ASPEN_API const aspen_jobs_info_t* const* aspen_op_jobs_info_list(const aspen_op_t* op, size_t* count);
@@ -4439,6 +4452,8 @@ typedef struct aspen_jobs_request {
   size_t paths_count;
   uint8_t
       names_release; /* 0: the run has the defaults of a program that names none, and `defaults` says 0.3 */
+  uint8_t inherited; /* with `confined`: `paths` is only a limit, so the job gets the part of it that the
+                        worker grants */
 } aspen_jobs_request_t;
 ASPEN_API const aspen_jobs_request_t* const* aspen_op_jobs_request_list(const aspen_op_t* op, size_t* count);
 
@@ -4665,7 +4680,14 @@ typedef struct aspen_jobs_schedule_options {
   const char* cron;           /* five fields, or a name such as @daily */
   const char* time_zone;      /* of `cron`, such as Europe/Berlin; empty: UTC */
   const char* missed;         /* missed ticks fire: once (the default), skip or all */
-  const char* overlap; /* a tick while the last tick's job is unfinished: allow (the default) or skip */
+  const char* overlap;      /* a tick while the last tick's job is unfinished: allow (the default) or skip */
+  const char* const* allow; /* the job's permissions, as for a ticket; rights need cluster version 7 */
+  size_t allow_count;
+  const char* const* secrets; /* its secrets, each VARIABLE=VAULT/NAME */
+  size_t secrets_count;
+  const char* const* paths; /* its paths, each PATH or PATH:rw */
+  size_t paths_count;
+  uint8_t confined; /* the job gets only those rights, even if all three lists are empty */
 } aspen_jobs_schedule_options_t;
 ASPEN_API void aspen_jobs_schedule_options_init(aspen_jobs_schedule_options_t* options, size_t struct_size);
 
@@ -4751,6 +4773,7 @@ typedef struct aspen_jobs_work_options {
   const char* const*
       allow; /* the most permissions that such a job may ask for, with kv-read for its secrets */
   size_t allow_count;
+  uint8_t requires_rights; /* with `confines`: a job that has no rights fails */
 } aspen_jobs_work_options_t;
 ASPEN_API void aspen_jobs_work_options_init(aspen_jobs_work_options_t* options, size_t struct_size);
 
@@ -4858,6 +4881,13 @@ typedef struct aspen_jobs_child_options {
   int64_t backoff_ns;         /* delay before the first retry, which then doubles; 0: 1 s */
   int64_t attempt_timeout_ns; /* after which an attempt fails; 0: none */
   int64_t retention_ns;       /* how long the finished job is kept; 0: 24 h */
+  const char* const* allow;   /* the job's permissions, as for a ticket; rights need cluster version 7 */
+  size_t allow_count;
+  const char* const* secrets; /* its secrets, each VARIABLE=VAULT/NAME */
+  size_t secrets_count;
+  const char* const* paths; /* its paths, each PATH or PATH:rw */
+  size_t paths_count;
+  uint8_t confined; /* the job gets only those rights, even if all three lists are empty */
 } aspen_jobs_child_options_t;
 ASPEN_API void aspen_jobs_child_options_init(aspen_jobs_child_options_t* options, size_t struct_size);
 
@@ -4937,6 +4967,14 @@ ASPEN_API int32_t aspen_jobs_worker_configure(aspen_jobs_worker_t* jobs_worker, 
                                               uint64_t command, int64_t priority, const char* const* tags,
                                               size_t tags_count, uint32_t attempts_max, int64_t backoff_ns,
                                               int64_t attempt_timeout_ns, int64_t retention_ns);
+
+/* States the rights of the child that is issued next under this number, as the options of
+ * aspen_jobs_submit do. Call it after aspen_jobs_worker_configure. It needs cluster version 7. Does not
+ * wait, and ignores a request that has ended. */
+ASPEN_API int32_t aspen_jobs_worker_confine(aspen_jobs_worker_t* jobs_worker, uint64_t token,
+                                            uint64_t command, const char* const* allow, size_t allow_count,
+                                            const char* const* secrets, size_t secrets_count,
+                                            const char* const* paths, size_t paths_count);
 
 /* Says for how long the step that is issued next under this number may go on after the job is cancelled.
  * More than 3650 days means no limit. Does not wait, and ignores a request that has ended. */

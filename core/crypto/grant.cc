@@ -19,6 +19,7 @@ constexpr Roles kRootRoles = ~Roles{0};
 constexpr uint64_t kVersion2Bit = 16;
 // Likewise for a link with tag rules, which has kVersion2Bit too if it lists permissions.
 constexpr uint64_t kVersion3Bit = 32;
+constexpr uint64_t kVersion4Bit = 64;  // likewise
 
 const char* kind_name(GrantKind kind) {
   switch (kind) {
@@ -34,7 +35,19 @@ const char* kind_name(GrantKind kind) {
 
 uint64_t encoded_kind(const Grant& grant) {
   return static_cast<uint64_t>(grant.kind) | (grant.allow.empty() ? 0 : kVersion2Bit) |
-         (grant.tags ? kVersion3Bit : 0);
+         (grant.tags ? kVersion3Bit : 0) | (grant.heritage ? kVersion4Bit : 0);
+}
+
+void encode_texts(wire::Writer& writer, const std::vector<std::string>& texts) {
+  writer.u64(texts.size());
+  for (const std::string& text : texts) writer.bytes(text);
+}
+
+std::vector<std::string> decode_texts(wire::Reader& reader, size_t count_max, size_t bytes_max,
+                                      const char* plural, const char* singular) {
+  std::vector<std::string> texts(reader.count(count_max, plural));
+  for (std::string& text : texts) text = reader.text(bytes_max, singular);
+  return texts;
 }
 
 void encode_fields(wire::Writer& writer, const Grant& grant) {
@@ -43,16 +56,19 @@ void encode_fields(wire::Writer& writer, const Grant& grant) {
   grant.allow.empty() ? writer.bytes(grant.scope) : encode_allow(writer, grant.allow);
   writer.u64(static_cast<uint64_t>(grant.not_after));
   writer.fixed(as_bytes(grant.revocation_id.data(), grant.revocation_id.size()));
-  if (!grant.tags) return;
-  writer.u64(grant.tags->size());
-  for (const std::string& rule : *grant.tags) writer.bytes(rule);
+  if (grant.tags) encode_texts(writer, *grant.tags);
+  if (!grant.heritage) return;
+  encode_texts(writer, grant.heritage->submitter);
+  encode_texts(writer, grant.heritage->paths);
 }
 
 // What a link's signature is over.
 Hash signed_hash(const NetworkId& network, const Grant& grant) {
   wire::Writer link;
-  link.u8(grant.tags ? static_cast<uint8_t>(encoded_kind(grant)) : static_cast<uint8_t>(grant.kind));
+  link.u8(grant.tags || grant.heritage ? static_cast<uint8_t>(encoded_kind(grant))
+                                       : static_cast<uint8_t>(grant.kind));
   encode_fields(link, grant);
+  if (grant.heritage) return hash("aspen/grant/4", {network.view(), link.view()});
   if (grant.tags) return hash("aspen/grant/3", {network.view(), link.view()});
   return hash(grant.allow.empty() ? "aspen/grant/1" : "aspen/grant/2", {network.view(), link.view()});
 }
@@ -82,12 +98,7 @@ std::string broken_permission_rule(const Membership& powers, const Grant& grant)
   }
   if (Result<> valid = check_allow(grant.allow); !valid) return "is malformed: " + valid.error().message;
   for (const Allow& allow : grant.allow) {
-    StoredName prefix = split_store(allow.prefix);
-    // The right to call one service does not cover those whose names begin with its name.
-    const Bytes longer = Bytes(prefix.name) + '-';
-    if (allow.permission == Permission::call && !prefix.name.empty()) prefix.name = longer;
-    const bool held = can_name_store(allow.permission) ? allows_in_store(powers, allow.permission, prefix)
-                                                       : powers.allows(allow.permission, allow.prefix);
+    const bool held = has_right(powers, allow);
     if (held && (grant.kind == GrantKind::node || powers.allows(Permission::invite, allow.prefix))) continue;
     return fmt::format("allows {}, {}", quoted(format_allow(allow), 64),
                        held ? "for which its issuer lacks the permission invite" : "which its issuer lacks");
@@ -112,6 +123,8 @@ std::string broken_rule(const Issuer& issuer, const Grant& grant) {
   }
   if (std::string rule = broken_permission_rule(powers, grant); !rule.empty()) return rule;
   if (std::string rule = broken_tag_rule(powers.tags, grant.tags); !rule.empty()) return rule;
+  if (grant.heritage && (powers.heritage || grant.allow.empty()))
+    return "is made for a job without listing permissions, or by another job";
   if (grant.not_after < 0) return "expires before the epoch";
   if (powers.not_after != 0 && (grant.not_after == 0 || grant.not_after > powers.not_after)) {
     return "outlives its issuer";
@@ -132,6 +145,7 @@ Issuer next_issuer(Membership before, const Grant& grant) {
   powers.share = same ? before.share : share_of(grant.subject, admin);
   powers.share_holder = same ? std::move(before.share_holder) : std::make_shared<Membership>(powers);
   powers.from_plain_client = before.from_plain_client || (!powers.is_member() && powers.allow.empty());
+  powers.heritage = grant.heritage ? grant.heritage : std::move(before.heritage);
   powers.links = std::move(before.links);
   powers.links.push_back({grant.subject, grant.revocation_id});
   return {grant.subject, grant.kind, std::move(powers)};
@@ -263,7 +277,7 @@ GrantChain decode_chain(wire::Reader& reader) {
   for (size_t i = 0; i < count && reader.ok(); ++i) {
     Grant grant;
     const uint64_t encoded = reader.begin();
-    const uint64_t kind = encoded & ~(kVersion2Bit | kVersion3Bit);
+    const uint64_t kind = encoded & ~(kVersion2Bit | kVersion3Bit | kVersion4Bit);
     if (kind < 1 || kind > 3) reader.refuse(fmt::format("grant is of unknown kind {}", encoded));
     grant.kind = static_cast<GrantKind>(kind);
     auto fixed = [&reader](auto& out) {
@@ -279,9 +293,12 @@ GrantChain decode_chain(wire::Reader& reader) {
     }
     grant.not_after = static_cast<WallNs>(reader.u64_max(std::numeric_limits<WallNs>::max(), "grant expiry"));
     fixed(grant.revocation_id);
-    if ((encoded & kVersion3Bit) != 0) {
-      for (std::string& rule : grant.tags.emplace(reader.count(kTagRulesMax, "tag rules")))
-        rule = reader.text(kTagRulesBytesMax, "tag rule");
+    if ((encoded & kVersion3Bit) != 0)
+      grant.tags = decode_texts(reader, kTagRulesMax, kTagRulesBytesMax, "tag rules", "tag rule");
+    if ((encoded & kVersion4Bit) != 0) {
+      grant.heritage = {
+          decode_texts(reader, Heritage::kTicketsMax, NodeId::kTextSize, "submitter's tickets", "ticket id"),
+          decode_texts(reader, Heritage::kPathsMax, Heritage::kPathBytesMax, "paths", "path")};
     }
     fixed(grant.signature);
     reader.end();

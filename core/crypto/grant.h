@@ -15,6 +15,9 @@
 // has `invite` on the same prefix.
 //
 // A link of version 3 also lists tag rules, is signed over "aspen/grant/3", and can only narrow its issuer's.
+//
+// A link of version 4 is made for an attempt of a job, and is signed over "aspen/grant/4". A chain has at
+// most one.
 #pragma once
 
 #include <memory>
@@ -45,6 +48,17 @@ using RevocationId = std::array<uint8_t, 16>;
 // The tags that a holder may claim (tag_rules.h); no list: any.
 using TagRules = std::optional<std::vector<std::string>>;
 
+// What an attempt's ticket passes on to the work that it makes (core/module/job_rights.h).
+struct Heritage {
+  static constexpr size_t kTicketsMax = 12;
+  static constexpr size_t kPathsMax = 16;
+  static constexpr size_t kPathBytesMax = 1024;
+
+  std::vector<std::string> submitter = {};  // the ids of the tickets whose revocation ends that work
+  std::vector<std::string> paths = {};      // PATH or PATH:rw
+  bool operator==(const Heritage&) const = default;
+};
+
 struct Grant {
   GrantKind kind = GrantKind::node;
   NodeId subject{};
@@ -53,8 +67,9 @@ struct Grant {
   WallNs not_after = 0;  // 0: no expiry
   RevocationId revocation_id{};
   Signature signature{};
-  AllowList allow{};  // not empty: the link has version 2, and no scope
-  TagRules tags{};    // present: the link has version 3
+  AllowList allow{};                   // not empty: the link has version 2, and no scope
+  TagRules tags{};                     // present: the link has version 3
+  std::optional<Heritage> heritage{};  // present: it has version 4
   bool operator==(const Grant&) const = default;
 };
 
@@ -83,7 +98,8 @@ struct Membership {
   bool from_plain_client = false;
   TagRules tags = {};
   std::shared_ptr<const Membership> share_holder = {};  // the powers of the link that `share` is of
-  std::string store = {};  // the named store whose keys it is asked about (store_name.h)
+  std::string store = {};                 // the named store whose keys it is asked about (store_name.h)
+  std::optional<Heritage> heritage = {};  // it is the ticket of a job's attempt, or was made from one
 
   // An empty `name` asks for the permission on all names.
   bool allows(Permission permission, BytesView name) const;
@@ -102,6 +118,11 @@ struct Membership {
   // On at least one prefix.
   Result<> require_some(Permission permission) const;
 };
+
+// Has exactly these permissions: none for an empty list.
+inline Membership holder_of(AllowList allow) {
+  return {.roles = allow.empty() ? 0 : kRoleClient, .scope = {}, .allow = std::move(allow)};
+}
 
 // The chains of one network that were verified last. Nodes with the same ticket differ only in their last
 // link, so the signatures before it need one check for all of them.

@@ -38,19 +38,23 @@ AllowList Membership::permissions() const {
 Error Membership::denial(Permission permission) const {
   constexpr size_t kShownBytes = 64;
   const std::string_view name = permission_name(permission);
-  std::string held;
+  std::string names, beginnings;
   for (const Allow& entry : permissions()) {
     if (entry.permission != permission) continue;
     const auto [prefix, its_store] = split_entry(entry);
-    held += (held.empty() ? "" : " or ") + quoted(prefix, kShownBytes);
-    if (!its_store.empty()) held += " in the store " + quoted(its_store, kShownBytes);
+    const bool is_exact = prefix.ends_with(kExactMark) && can_be_exact(permission);
+    std::string& list = is_exact ? names : beginnings;
+    list += (list.empty() ? "" : " or ") + quoted(is_exact ? lowest_name(prefix) : prefix, kShownBytes);
+    if (!its_store.empty()) list += " in the store " + quoted(its_store, kShownBytes);
   }
-  const bool keys = permission == Permission::kv_read || permission == Permission::kv_write;
+  if (!beginnings.empty()) {
+    names += fmt::format("{}{} that begin with {}", names.empty() ? "" : ", and for ",
+                         is_on_keys(permission) ? "keys" : "names", beginnings);
+  }
   return {Code::PERMISSION_DENIED,
-          held.empty()
+          names.empty()
               ? fmt::format("the ticket lacks the permission {0}; use one made with --allow {0}", name)
-              : fmt::format("the ticket allows {} only for {} that begin with {}", name,
-                            keys ? "keys" : "names", held)};
+              : fmt::format("the ticket allows {} only for {}", name, names)};
 }
 
 Result<> Membership::require(Permission permission, BytesView name) const {

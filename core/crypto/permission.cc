@@ -49,16 +49,40 @@ Result<Allow> parse_entry(std::string_view text) {
                 "leave out {}",
                 quoted(text, kEntryShownBytes), kStoreMark);
   }
-  return Allow{permission, Bytes(prefix)};
+  if (!prefix.starts_with('=') || !can_be_exact(permission)) return Allow{permission, Bytes(prefix)};
+  const StoredName one = split_store(prefix.substr(1));
+  if (one.name.empty() || std::ranges::any_of(one.name, [](uint8_t byte) { return byte <= ' '; })) {
+    return fail(Code::INVALID_ARGUMENT, "permission {} needs one name after the =, without spaces",
+                quoted(text, kEntryShownBytes));
+  }
+  return Allow{permission, name_in_store(one.store, Bytes(one.name) + kExactMark)};
 }
 
 }  // namespace
+
+bool can_be_exact(Permission permission) {
+  return !is_on_keys(permission) && permission != Permission::admin && permission != Permission::invite;
+}
+
+BytesView exact_name(Permission permission, BytesView prefix) {
+  const bool is_exact = (prefix.ends_with(kExactMark) && can_be_exact(permission)) ||
+                        (prefix.ends_with(' ') && permission == Permission::call);
+  return is_exact ? prefix.substr(0, prefix.size() - 1) : BytesView();
+}
+
+bool covers_name(Permission permission, BytesView prefix, BytesView name) {
+  return name.starts_with(prefix) || (!name.empty() && name == exact_name(permission, prefix));
+}
 
 std::string_view permission_name(Permission permission) {
   return kPermissionNames[static_cast<size_t>(permission) - 1];
 }
 
 std::string format_allow(const Allow& allow) {
+  if (const auto [prefix, store] = split_entry(allow);
+      prefix.ends_with(kExactMark) && can_be_exact(allow.permission))
+    return fmt::format("{}:={}", permission_name(allow.permission),
+                       name_in_store(store, lowest_name(prefix)));
   return fmt::format("{}{}{}", permission_name(allow.permission), allow.prefix.empty() ? "" : ":",
                      allow.prefix);
 }
@@ -66,7 +90,11 @@ std::string format_allow(const Allow& allow) {
 Result<AllowList> parse_allow(const std::vector<std::string>& texts) {
   AllowList list;
   for (const std::string& text : texts) {
-    ASPEN_TRY(list.emplace_back(), parse_entry(text));
+    ASPEN_TRY(const Allow entry, parse_entry(text));
+    list.push_back(entry);
+    // The actors of a kind, and the members of a group, have such names.
+    if (entry.permission == Permission::daemon && entry.prefix.ends_with(kExactMark))
+      list.push_back({entry.permission, lowest_name(entry.prefix) + '/'});
   }
   list = canonical(std::move(list));
   ASPEN_CHECK(check_allow(list));

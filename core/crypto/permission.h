@@ -21,6 +21,20 @@ inline constexpr uint8_t kPermissionCount = std::size(kPermissionNames);
 inline constexpr size_t kAllowEntriesMax = 32;
 inline constexpr size_t kAllowPrefixBytesMax = 512;  // of all entries together
 
+// No name has this byte, and the keys of a name's rows continue with it. So a prefix that ends with it stands
+// for one name. It is written PERMISSION:=NAME.
+inline constexpr char kExactMark = '\0';
+
+// False for the permissions on keys, which may have any byte.
+bool can_be_exact(Permission permission);
+// The one name that the prefix stands for, or empty. For `call`, a space may take the place of kExactMark.
+BytesView exact_name(Permission permission, BytesView prefix);
+bool covers_name(Permission permission, BytesView prefix, BytesView name);
+// Where a list of the names that the prefix covers begins. Requires: its permission can be exact.
+inline Bytes lowest_name(BytesView prefix) {
+  return Bytes(prefix.substr(0, prefix.size() - (prefix.ends_with(kExactMark) ? 1 : 0)));
+}
+
 struct Allow {
   Permission permission = Permission::kv_read;
   Bytes prefix;
@@ -34,7 +48,7 @@ struct Allow {
 using AllowList = std::vector<Allow>;
 
 std::string_view permission_name(Permission permission);
-// "kv-read:app/", or "kv-read" for all names. The prefix is not escaped.
+// "kv-read:app/", "call:=pay", or "kv-read" for all names. The prefix is not escaped.
 std::string format_allow(const Allow& allow);
 // Returns a canonical list. Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED.
 Result<AllowList> parse_allow(const std::vector<std::string>& texts);

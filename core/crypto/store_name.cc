@@ -65,9 +65,12 @@ std::vector<Bytes> prefixes_in_store(const Membership& who, Permission permissio
   return prefixes;
 }
 
-bool covers_name(Permission permission, BytesView prefix, BytesView name) {
-  return name.starts_with(prefix) || (permission == Permission::call && !name.empty() &&
-                                      prefix.ends_with(' ') && prefix.substr(0, prefix.size() - 1) == name);
+bool has_right(const Membership& who, const Allow& entry) {
+  const StoredName wanted = split_entry(entry);
+  const BytesView one = exact_name(entry.permission, wanted.name);
+  return std::ranges::any_of(prefixes_in_store(who, entry.permission, wanted.store), [&](const Bytes& held) {
+    return wanted.name.starts_with(held) || (!one.empty() && one == exact_name(entry.permission, held));
+  });
 }
 
 bool allows_in_store(const Membership& who, Permission permission, StoredName name) {

@@ -41,8 +41,8 @@ Error store_denial(std::string_view store);
 std::vector<Bytes> prefixes_in_store(const Membership& who, Permission permission, std::string_view store);
 // As Membership::allows, for NAME@store=S under any permission.
 bool allows_in_store(const Membership& who, Permission permission, StoredName name);
-// For `call`, a name followed by a space stands for that one service.
-bool covers_name(Permission permission, BytesView prefix, BytesView name);
+// Whether `who` may do all that the entry allows.
+bool has_right(const Membership& who, const Allow& entry);
 // For the checks on a store's keys, which have no mark.
 Membership inside_store(Membership who, std::string_view store);
 

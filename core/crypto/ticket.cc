@@ -42,7 +42,7 @@ Result<Ticket> decode_ticket(BytesView encoding) {
     std::copy(bytes.begin(), bytes.end(), out.begin());
   };
   const uint64_t kind = reader.begin();
-  if (kind < 1 || kind > 3) {
+  if (kind < 1 || kind > 4) {
     reader.refuse(fmt::format("kind {} is not known to this build", kind));
   }
   fixed(ticket.network.key);
@@ -78,6 +78,8 @@ Result<> check_invitation(const Ticket& ticket) {
 }  // namespace
 
 uint64_t format_version(const Ticket& ticket) {
+  if (std::ranges::any_of(ticket.chain, [](const Grant& link) { return link.heritage.has_value(); }))
+    return 4;
   if (std::ranges::any_of(ticket.chain, [](const Grant& link) { return link.tags.has_value(); })) return 3;
   return std::ranges::all_of(ticket.chain, [](const Grant& link) { return link.allow.empty(); }) ? 1 : 2;
 }

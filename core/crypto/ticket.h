@@ -27,7 +27,7 @@ struct Ticket {
   bool operator==(const Ticket&) const = default;
 };
 
-// 2 when a link lists permissions, and 3 when one has tag rules.
+// 2 when a link lists permissions, 3 when one has tag rules, and 4 when one is a job's.
 uint64_t format_version(const Ticket& ticket);
 std::string format_ticket(const Ticket& ticket);
 // Undoes what editors and mail do to a ticket: removes byte order marks, quotes and white space, and lowers

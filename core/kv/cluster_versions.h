@@ -36,8 +36,11 @@ inline constexpr uint32_t kClusterVersionKeptWork = 6;    // failed work is kept
 inline constexpr uint32_t kClusterVersionRunEndings = 6;  // active ids, closed signals, terminated jobs
 inline constexpr uint32_t kClusterVersionHistories = 6;   // ids leap, and retention waits, after a restore
 
+// Release 0.5.
+inline constexpr uint32_t kClusterVersionDescendants = 7;  // rights and owners reach what a job makes
+
 // The newest that this build can apply.
-inline constexpr uint32_t kClusterVersionMax = 6;
+inline constexpr uint32_t kClusterVersionMax = 7;
 // Of the oldest release that a held upgrade lets an operator put back.
 inline constexpr uint32_t kClusterVersionHeldMax = 4;
 

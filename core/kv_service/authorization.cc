@@ -124,6 +124,9 @@ Result<> check_keys(const Schema& schema, const crypto::Membership& who, KeyUse 
   if (!end) return who.require(rule.permission, start.substr(area.size()));
   for (const Bytes& prefix : who.prefixes(rule.permission)) {
     if (range_under(Bytes(area) + prefix, start, *end)) return {};
+    const BytesView one = crypto::exact_name(rule.permission, prefix);
+    if (!one.empty() && start.substr(area.size()) == one && *end <= prefix_end(Bytes(area) + prefix))
+      return {};
   }
   return std::unexpected(who.denial(rule.permission));
 }

@@ -14,12 +14,22 @@
 namespace aspen::module {
 
 struct Author {
-  // The ids whose revocation ends it: of the ticket and of those that it was made from.
+  // Before kv::kClusterVersionDescendants, limits::kGrantChainMax.
+  static constexpr size_t kTicketsMax = crypto::Heritage::kTicketsMax + limits::kGrantChainMax;
+
+  // The ids whose revocation ends it: of the ticket and of those that it was made from. Those of a job's
+  // submitter come before those of the job's own ticket.
   std::vector<std::string> tickets;
 
+  // Appends the ids that it lacks, as far as they fit.
+  void add(const Author& other) {
+    for (const std::string& id : other.tickets) {
+      if (tickets.size() < kTicketsMax && std::ranges::count(tickets, id) == 0) tickets.push_back(id);
+    }
+  }
   bool operator==(const Author&) const = default;
   static void fields(auto& self, auto& field) {
-    field("tickets", self.tickets, {.max = NodeId::kTextSize, .count = limits::kGrantChainMax, .text = true});
+    field("tickets", self.tickets, {.max = NodeId::kTextSize, .count = kTicketsMax, .text = true});
   }
 };
 

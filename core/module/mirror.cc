@@ -20,6 +20,10 @@ Span Span::prefix(Area area, BytesView rest) {
   return {system_key(area, rest), prefix_end(system_key(area, rest))};
 }
 
+Span Span::names(Area area, BytesView prefix) {
+  return {system_key(area, crypto::lowest_name(prefix)), prefix_end(system_key(area, prefix))};
+}
+
 rt::Task<Result<kv::RangeReply>> read_span(rt::Cx& cx, SystemStore& store, Span span, bool local) {
   for (kv::RangeReply all;;) {
     kv::RangeRequest rest{.start = all.more ? all.continuation : span.start, .end = span.end};

@@ -21,6 +21,8 @@ struct Span {
 
   static Span key(Area area, BytesView rest);
   static Span prefix(Area area, BytesView rest);
+  // The rows of the names that a permission's prefix covers.
+  static Span names(Area area, BytesView prefix);
 };
 
 // All rows of `span` at one revision. `local`: as SystemStore::range_local.

@@ -63,6 +63,15 @@ class SystemStore {
   // For a caller whose deadline passed while another task's request was pending: "the cluster has not
   // replied", followed by the cause if it is known.
   virtual std::string why_silent() const { return "the cluster has not replied"; }
+
+  // Whether the store has this cluster version. Asking lets a sole member raise it. A recent answer is
+  // reused.
+  rt::Task<Result<bool>> has_version(rt::Cx& cx, uint32_t version);
+
+ private:
+  uint32_t known_version_ = 0;
+  uint32_t refused_version_ = 0;
+  TimeNs refused_until_ = 0;
 };
 
 }  // namespace aspen::module

@@ -153,7 +153,7 @@ TEST(JobRights, InANamedStoreTheyNameThatStore) {
   const jobs::board::Rights rights{{"kv-read:ci/"}};
   EXPECT_TRUE(require_rights(ticket, rights, "a", "submitter's"));
   for (const char* store : {"", "b"}) EXPECT_FALSE(require_rights(ticket, rights, store, "submitter's"));
-  EXPECT_EQ(jobs::board::allow_in_store(rights.allow, "a").value(), ticket.allow);
+  EXPECT_EQ(module::allow_in_store(rights.allow, "a").value(), ticket.allow);
 }
 
 }  // namespace

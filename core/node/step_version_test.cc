@@ -90,7 +90,7 @@ TEST(StepVersion, TheGrammarIsThatOfTheClusterVersion) {
    delay<=315360000000000000 dedup_id<=255 [500] after( kind<=255 id ) +
    [64] headers( name<=255 value<=16384 ) + address( active_id<=255 signal<=255
    value( data<=1048576 json ) ) + rights( [32] allow<=1024 [32] secrets<=255
-   [16] paths<=1024 )
+   [16] paths<=1024 ) + submitter( [16] tickets<=52 )
 2: worker( lease number ) count<=1000 waiter
 3: worker( lease number ) waiter
 4: receipt( id token ) ? progress( percent<=100 note<=1024 ) [1000] lines<=1024
@@ -118,7 +118,8 @@ TEST(StepVersion, TheGrammarIsThatOfTheClusterVersion) {
    json ) text<=65536 debt<=2 ) ?
 70: child_kind<=255 payload( data<=1048576 json ) policy( rank<=200 [8] tags<=255
    attempts_max>=1 backoff<=315360000000000000 timeout<=315360000000000000
-   retention<=315360000000000000 )
+   retention<=315360000000000000 ) + rights( [32] allow<=1024 [32] secrets<=255
+   [16] paths<=1024 )
 71: job( kind<=255 id ) name<=255 value( data<=1048576 json )
 72: child( kind<=255 id )
 73: mailbox<=1024 number
@@ -128,7 +129,8 @@ TEST(StepVersion, TheGrammarIsThatOfTheClusterVersion) {
 79:
 80: child( kind<=255 id ) ? instead( child_kind<=255 payload( data<=1048576
    json ) policy( rank<=200 [8] tags<=255 attempts_max>=1 backoff<=315360000000000000
-   timeout<=315360000000000000 retention<=315360000000000000 ) )
+   timeout<=315360000000000000 retention<=315360000000000000 ) + rights(
+   [32] allow<=1024 [32] secrets<=255 [16] paths<=1024 ) )
 . ) caveat<=1024 [64] waits( wait_kind<=255 name<=1024 until )
 64: id attempt reason<=1024 delay<=315360000000000000
 17: retry_for<=315360000000000000 failed_retention<=315360000000000000
@@ -139,10 +141,17 @@ TEST(StepVersion, TheGrammarIsThatOfTheClusterVersion) {
    retention<=315360000000000000 )
 19: id reason<=255
 65: id cause<=512
-. atomic + author( [4] tickets<=52 )
+81: name<=255 every<=315360000000000000 cron( minutes hours days months weekdays
+   either_day [1024] zone( at<=9223372036 biased_offset<=172800 ) ) cron_text<=255
+   zone_name<=255 missed<=2 payload( data<=1048576 json ) policy( rank<=200
+   [8] tags<=255 attempts_max>=1 backoff<=315360000000000000 timeout<=315360000000000000
+   retention<=315360000000000000 ) is_serial rights( [32] allow<=1024 [32]
+   secrets<=255 [16] paths<=1024 )
+. atomic + author( [16] tickets<=52 )
 11: node [256] tags<=255 workflow
 60:
 66: path<=136 cause<=512
+82: scope( path<=136 cause<=512 ) time_left<=315360000000000000 overdue<=512
 32: pin<=255 ttl remove [32] readable pinner( share [32] prefixes )
 1: digest<=64 size<=68719476736 chunk_bytes>=1<=1048576 replicas<=7 [16]
    holders [1024] pins( name<=255 expires ) released location<=4096)");

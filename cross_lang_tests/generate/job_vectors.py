@@ -58,6 +58,11 @@ def jobs() -> Row:
     parked: Row = {"message": 63, "until": 0, "seen_mail": 1, "mailboxes": ["go"], "any_mailbox": False, "waits": waits}
     terms: Row = {"token": 3, "ordered": True, "has_rows": False, "inline_result": False, "timed": False}
     terms |= {"submitted": second, "started": 2 * second}
+    rights: Row = {"allow": ["call:=pay"], "secrets": ["PW=prod/db"], "paths": ["/srv/a:rw"]}
+    address: Row = {"active_id": "", "signal": "", "value": {"data": b"", "json": False}}
+    heir: Row = submit | {"headers": [], "address": address, "rights": rights}
+    confined: Row = {"entry": entry, "effect": Some(effects[0] | {"rights": rights})}
+    scope: Row = {"path": "0123456789abcdef", "cause": "its scope has ended"}
     requests: dict[str, Row] = {
         "submit": batch(submit),
         "take": batch({"message": 2, "worker": worker, "count": 2, "waiter": 9}),
@@ -86,6 +91,12 @@ def jobs() -> Row:
         "own": {"message": 60},
         "advance": advance(entry),
         "accuse": batch({"message": 64, "id": 1, "attempt": 2, "reason": "a stray", "delay": second}),
+        "submit for another": batch(heir | {"submitter": {"tickets": ["ticket-" + "a" * 32]}}),
+        "schedule with rights": batch(schedule | {"message": 81, "is_serial": True, "rights": rights}),
+        "child with rights": batch(
+            {"message": 61, "receipt": receipt, "number": 0, "changes": [confined], "caveat": "", "waits": []}
+        ),
+        "own until a deadline": {"message": 82, "scope": scope, "time_left": second, "overdue": "it is late"},
     }
     delivery: Row = {"receipt": receipt, "payload": value, "attempt": 1, "has_steps": False, "compensating": False}
     delivery |= {"tick": 0, "retention": second}
@@ -103,6 +114,7 @@ def jobs() -> Row:
             valid("reply", "one job with headers", {"message": 13, "outcomes": [outcome]} | delivered),
             valid("reply", "grant with headers", grant | delivered),
             valid("reply", "grant with terms", grant | {"headers": [], "terms": [terms]}),
+            valid("reply", "grant to an heir", grant | {"headers": [], "terms": [], "rights": [], "heirs": [3]}),
             valid("suspension", "parked", parked),
             valid("run", "advanced", {"message": 62, "written": 1, "now": 2, "last_mail": 3, "answers": [entry]}),
             valid("run", "log", {"message": 51, "time": 2, "attempt": 1, "started": 1, "entries": [entry]}),

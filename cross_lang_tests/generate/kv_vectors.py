@@ -385,7 +385,7 @@ KV_INVALID = [
     ("command", "kind 0", message(0, b""), "kind"),
     ("command", "kind 13", message(13, b""), "kind"),
     ("command", "system compact", numbered(68, revision=1), "kind"),
-    ("command", "an unknown cluster version", numbered(32, cluster_version=7), "limit"),
+    ("command", "an unknown cluster version", numbered(32, cluster_version=8), "limit"),
     ("command", "a lease time out of range", numbered(33, time=2**62, ends=[]), "limit"),
     ("command", "an index's name over the limit", CREATE | {"name": b"n" * 256}, "limit"),
     ("command", "an extractor over the limit", CREATE | {"extractor": b"e" * 1025}, "limit"),

@@ -1,7 +1,7 @@
 """grant.json and ticket.json: docs/reference/wire.md sections 6 and 7."""
 
 import ed25519
-from aspen_wire import domain_hash, encode_rights, signed_hash, varint
+from aspen_wire import domain_hash, encode_heritage, encode_rights, encoded_kind, signed_hash, varint
 from forms import base32, plain
 
 ADMIN, INVITATION, NODE = 1, 2, 3
@@ -35,6 +35,22 @@ def listing(issuer, kind, subject, *allow, roles=CLIENT):
     """A link of version 2."""
     link = grant(issuer, kind, subject, roles) | {"allow": list(allow)}
     return link | {"signature": ed25519.sign(seed(issuer), signed_hash(NETWORK, link))}
+
+
+def for_job(issuer, subject, *allow):
+    """A link of version 4."""
+    link = listing(issuer, INVITATION, subject, *allow) | {"heritage": (["ticket-" + "a" * 32], ["/srv/a:rw"])}
+    return link | {"signature": ed25519.sign(seed(issuer), signed_hash(NETWORK, link))}
+
+
+def job_chains():
+    allow, refused = [(READ, b"app/"), (INVITE, b"")], "NOT_A_MEMBER"
+    job, node = for_job("root", "a", *allow), listing("a", NODE, "node", allow[0])
+    return [
+        ("a job's ticket", [job, node], None),
+        ("heritage changed after signing", [job | {"heritage": ([], ["/"])}, node], refused),
+        ("a second heritage", [job, for_job("a", "b", *allow), listing("b", NODE, "node", allow[0])], refused),
+    ]
 
 
 def permission_chains():
@@ -74,8 +90,8 @@ def encode_chain(chain):
     out = varint(len(chain))
     for link in chain:
         fields = link["subject"] + varint(link["roles"]) + encode_rights(link)
-        fields += varint(link["not_after"]) + link["revocation_id"] + link["signature"]
-        out += varint(link["kind"] + 16 * ("allow" in link)) + varint(len(fields)) + fields
+        fields += varint(link["not_after"]) + link["revocation_id"] + encode_heritage(link) + link["signature"]
+        out += varint(encoded_kind(link)) + varint(len(fields)) + fields
     return out
 
 
@@ -223,6 +239,7 @@ def grants():
             "NOT_A_MEMBER",
         ),
         *permission_chains(),
+        *job_chains(),
     ]
     good = encode_chain([grant("root", NODE, "node")])
     malformed = [
@@ -250,7 +267,7 @@ def grants():
 
 
 def chain_row(name, chain):
-    links = [{field: plain(value) for field, value in link.items() if field != "allow"} for link in chain]
+    links = [{field: plain(value) for field, value in link.items() if field not in ("allow", "heritage")} for link in chain]
     row = {"name": name, "hex": encode_chain(chain).hex()}
     return dict(row, links=links) if name in ("root to node", "every kind, narrowing") else row
 
@@ -296,7 +313,7 @@ def tickets():
         ("cut", good[:-8], "TICKET_INVALID"),
         ("cut by one character", good[:-1], "TICKET_INVALID"),
         ("longer than the limit", "aspen1" + "a" * 4091, "TICKET_INVALID"),
-        ("unknown kind", ticket_text(ticket_encoding(peers, [invitation], kind=4)), "TICKET_INVALID"),
+        ("unknown kind", ticket_text(ticket_encoding(peers, [invitation], kind=5)), "TICKET_INVALID"),
         ("kind 2, no permissions", ticket_text(ticket_encoding(peers, [invitation], kind=2)), "TICKET_INVALID"),
         ("bytes after the encoding", ticket_text(good_encoding + b"\0"), "TICKET_INVALID"),
         ("a field too many", ticket_text(ticket_encoding(peers, [invitation], tail=b"\0")), "TICKET_INVALID"),

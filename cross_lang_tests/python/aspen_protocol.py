@@ -425,7 +425,7 @@ COMMANDS: Dict[int, Callable[[Decoder], Row]] = {
     10: numbered(lambda d: fields(d, name={"bytes": 255})),
     11: numbered(rows_max),
     12: numbered(rows_max),
-    32: numbered(lambda d: {"cluster_version": d.limited(6)}),
+    32: numbered(lambda d: {"cluster_version": d.limited(7)}),
     33: numbered(lambda d: {"time": d.limited(2**62 - 1), "ends": items(d, 4096, lease_end)}),
     35: numbered(expiring_write),
 }

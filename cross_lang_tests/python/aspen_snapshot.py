@@ -96,7 +96,7 @@ def snapshot_row(key: bytes, value: bytes, compacted: int) -> Row:
         require(row["progress"]["compacted"] <= row["progress"]["applied"])
         if decoder.position != decoder.end:
             row["cluster_version"] = decoder.u64()
-            require(row["cluster_version"] in (2, 3, 4, 5, 6))
+            require(row["cluster_version"] in (2, 3, 4, 5, 6, 7))
     elif key[:1] == b"\3":
         row = history_row(key[1:], decoder, compacted)
     elif key[:1] == b"\4":

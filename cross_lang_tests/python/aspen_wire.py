@@ -254,13 +254,28 @@ def encode_rights(grant: Grant) -> bytes:
     return varint(len(entries)) + b"".join(entries)
 
 
+def encode_heritage(grant: Grant) -> bytes:
+    """The two lists that a grant of version 4 has before its signature."""
+    out = b""
+    for texts in grant.get("heritage", ()):
+        out += varint(len(texts)) + b"".join(varint(len(text.encode())) + text.encode() for text in texts)
+    return out
+
+
+def encoded_kind(grant: Grant) -> int:
+    return int(grant["kind"]) + 16 * ("allow" in grant) + 64 * ("heritage" in grant)
+
+
 def decode_grant(decoder: Decoder) -> Grant:
     start = decoder.position
     kind = decoder.u64()
     decoder.position = start
-    outer_end = decoder.begin(kind if kind & ~16 in (ADMIN, INVITATION, NODE) else None)
-    grant: Grant = {"kind": kind & ~16, "scope": b""}
+    outer_end = decoder.begin(kind if kind & ~(16 | 64) in (ADMIN, INVITATION, NODE) else None)
+    grant: Grant = {"kind": kind & ~(16 | 64), "scope": b""}
     for name, form in zip(GRANT_FIELDS, GRANT_TYPES):
+        if name == "signature" and kind & 64:
+            submitter = [decoder.text(52) for _ in range(decoder.count(12))]
+            grant["heritage"] = (submitter, [decoder.text(1024) for _ in range(decoder.count(16))])
         if name == "scope" and kind & 16:
             grant["allow"] = decode_allow(decoder)
         else:
@@ -275,13 +290,15 @@ def decode_chain(decoder: Decoder) -> List[Grant]:
 
 def signed_hash(network: bytes, grant: Grant) -> bytes:
     fields = (
-        bytes([grant["kind"]])
+        bytes([encoded_kind(grant) if "heritage" in grant else grant["kind"]])
         + grant["subject"]
         + varint(grant["roles"])
         + encode_rights(grant)
         + varint(grant["not_after"])
         + grant["revocation_id"]
     )
+    if "heritage" in grant:
+        return domain_hash("aspen/grant/4", network, fields + encode_heritage(grant))
     return domain_hash("aspen/grant/2" if "allow" in grant else "aspen/grant/1", network, fields)
 
 
@@ -293,6 +310,11 @@ def verify_links(network: bytes, chain: List[Grant], now: int) -> Grant:
             ("kind", issuer["kind"] == NODE or (issuer["kind"] == INVITATION and grant["kind"] == ADMIN)),
             ("roles", grant["roles"] & ~issuer["roles"] != 0),
             ("scope", not narrows(issuer, grant)),
+            (
+                "heritage",
+                "heritage" in grant
+                and ("allow" not in grant or any("heritage" in link for link in chain[: number - 1])),
+            ),
             (
                 "not_after",
                 issuer["not_after"] != 0

@@ -53,8 +53,7 @@ struct JobArguments {
   std::string dedup_id;
   std::vector<std::string> after;
   std::vector<std::string> headers;
-  std::vector<std::string> allow, secrets, paths;
-  bool confined = false;
+  StatedRights rights;
   uint32_t limit = 0;
   std::string since, before, order;
   bool wait = false;
@@ -90,20 +89,11 @@ Result<int> print_job_result(MeshClient& client, const Common& common, const std
   }
 }
 
-void add_rights_options(CLI::App* submit, JobArguments& arguments) {
-  const auto repeated = [submit](const char* name, auto& values, const char* text, const char* description) {
-    submit->add_option(name, values, description)->option_text(text)->allow_extra_args(false);
-  };
-  repeated("--allow", arguments.allow, "PERMISSION", "a permission of the job, as for a ticket");
-  repeated("--secret", arguments.secrets, "VAR=VAULT/NAME", "a secret for the job's environment");
-  repeated("--path", arguments.paths, "PATH[:rw]", "a path of the worker that the job may use");
-  submit->add_flag("--confined", arguments.confined, "give the job no other rights; those three imply it");
-}
-
 Result<int> job_submit(const Common& common, JobArguments& arguments) {
   TOOLS_TRY(const std::string payload, arguments.payload.read());
   MeshClient client(common);
-  auto options = arguments.policy.apply(client.options(aspen_jobs_submit_options_init));
+  auto options =
+      arguments.rights.apply(arguments.policy.apply(client.options(aspen_jobs_submit_options_init)));
   const std::vector<const char*> after = c_strings(arguments.after);
   options.delay_ns = arguments.delay_ns;
   options.dedup_id = arguments.dedup_id.c_str();
@@ -113,15 +103,6 @@ Result<int> job_submit(const Common& common, JobArguments& arguments) {
   TOOLS_TRY(const std::vector<aspen_header_t> headers, split_headers(arguments.headers));
   options.headers = headers.data();
   options.headers_count = headers.size();
-  const std::vector<const char*> allow = c_strings(arguments.allow), secrets = c_strings(arguments.secrets),
-                                 paths = c_strings(arguments.paths);
-  options.allow = allow.data();
-  options.allow_count = allow.size();
-  options.secrets = secrets.data();
-  options.secrets_count = secrets.size();
-  options.paths = paths.data();
-  options.paths_count = paths.size();
-  options.confined = arguments.confined ? 1 : 0;
   const aspen_bytes_t bytes{payload.data(), payload.size()};
   TOOLS_TRY(const Op op, client.run(Kind::WRITE, aspen_jobs_submit, options, arguments.kind.c_str(), &bytes,
                                     size_t{1}, !arguments.payload.raw));
@@ -233,6 +214,10 @@ Result<int> job_get(const Common& common, JobArguments& arguments) {
   document["headers"] = Json::object();
   for (const aspen_header_t& header : std::span(job.headers, job.headers_count))
     document["headers"][header.name] = header.value;
+  document["rights"] = job.rights;
+  document["allow"] = texts(job.allow, job.allow_count);
+  document["secrets"] = texts(job.secrets, job.secrets_count);
+  document["paths"] = texts(job.paths, job.paths_count);
   TOOLS_TRY(const Json failures, job_failures(client, arguments.id));
   TOOLS_TRY(const Json workflow, workflow_status(client, arguments.id));
   if (common.format == Format::JSON) {
@@ -452,7 +437,7 @@ void add_jobs(Program& program) {
   submit->add_option("--header", arguments->headers, "passed to the handler; may be repeated")
       ->option_text("NAME=VALUE")
       ->allow_extra_args(false);
-  add_rights_options(submit, *arguments);
+  arguments->rights.add_to(submit);
 
   add_by_id("result", "wait for a job and print its result", job_result);
   CLI::App* list = add("list", "list jobs; with -o json, one per line", job_list, kJobListHelp);

@@ -22,6 +22,7 @@ struct TriggerArguments {
   std::string name = "default";
   JobPayload payload;
   JobPolicy policy;
+  StatedRights rights;
   int64_t every_ns = 0;
   std::string cron;
   std::string time_zone;
@@ -44,7 +45,8 @@ Result<int> schedule_set(const Common& common, TriggerArguments& arguments) {
     return fail(kUsage, "give either --every or --cron");
   TOOLS_TRY(const std::string payload, arguments.payload.read());
   MeshClient client(common);
-  auto options = arguments.policy.apply(client.options(aspen_jobs_schedule_options_init));
+  auto options =
+      arguments.rights.apply(arguments.policy.apply(client.options(aspen_jobs_schedule_options_init)));
   options.every_ns = arguments.every_ns;
   options.cron = arguments.cron.c_str();
   options.time_zone = arguments.time_zone.c_str();
@@ -163,6 +165,7 @@ void add_job_triggers(Program& program) {
                   "how the ticks of an outage fire: once (default), skip or all")
       ->option_text("RULE");
   arguments->policy.add_to(set);
+  arguments->rights.add_to(set);
   add("list", "list schedules with their next ticks", schedule_list, "Examples:\n  aspen schedule list");
   named(add("remove", "remove a schedule", trigger_remove<aspen_jobs_schedule_remove>,
             "Examples:\n  aspen schedule remove cleanup"));

@@ -34,7 +34,8 @@ headers sandbox-memory, sandbox-processes, sandbox-cpus, sandbox-network=off and
 
 A job that is submitted with --allow, --secret or --path gets only those rights. Its paths must lie
 within --read and --write, and its permissions within --allow. They need --network, and a ticket with
-`invite`. A secret needs --allow kv-read:secrets/VAULT/secret/NAME.
+`invite`. A secret needs --allow kv-read:secrets/VAULT/secret/NAME. What such a job submits gets
+no more than it has.
 
 Examples:
   aspen worker checksum --concurrency 4 -- sha256sum
@@ -56,6 +57,7 @@ struct WorkerArguments {
   std::string kind;
   std::vector<std::string> words;
   bool shell = false;
+  bool requires_rights = false;
   uint32_t concurrency = 1;
   int64_t lease_ns = 0;
   int64_t retry_for_ns = 0;
@@ -181,8 +183,10 @@ Result<int> run_shell_worker(const Common& common, WorkerArguments& arguments) {
   if (!arguments.allow.empty()) remove_stale_tickets();
   Confinement confinement = make_confinement(common, arguments.environment);
   const Result<> confines = check_can_confine(confinement, arguments.permissions);
-  if (!confines && !arguments.allow.empty())
-    return fail(ASPEN_UNSUPPORTED, "this worker cannot enforce --allow: {}", confines.error().message);
+  if (!confines && (arguments.requires_rights || !arguments.allow.empty())) {
+    return fail(ASPEN_UNSUPPORTED, "this worker cannot enforce {}: {}",
+                arguments.requires_rights ? "--require-rights" : "--allow", confines.error().message);
+  }
   MeshClient client(common);
   const std::vector<const char*> tags = c_strings(arguments.tags), allow = c_strings(arguments.allow);
   aspen_jobs_work_options_t options = client.options(aspen_jobs_work_options_init);
@@ -193,6 +197,7 @@ Result<int> run_shell_worker(const Common& common, WorkerArguments& arguments) {
   options.tags = tags.data();
   options.tags_count = tags.size();
   options.confines = confines ? 1 : 0;
+  options.requires_rights = arguments.requires_rights ? 1 : 0;
   options.allow = allow.data();
   options.allow_count = allow.size();
   TOOLS_TRY(const Op opened, client.run(Kind::READ, aspen_jobs_work, options, arguments.kind.c_str()));
@@ -277,6 +282,7 @@ void add_job_worker(Program& program) {
   repeated("--write", arguments->permissions.writable, "PATH", "a path that jobs may read and write");
   command->add_flag("--network", arguments->permissions.network, "let jobs use this host's network");
   repeated("--allow", arguments->allow, "PERMISSION", "a permission that jobs may ask for");
+  command->add_flag("--require-rights", arguments->requires_rights, "fail every job that has no rights");
   repeated("--env", arguments->environment, "NAME=VALUE", "an environment variable");
   program.add_network(command, "for starting");
   program.add_log(command);

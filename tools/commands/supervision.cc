@@ -1,4 +1,5 @@
 // The commands of `aspen daemon` for supervisors, groups, links and monitors.
+#include "tools/support/job_options.h"
 #include "tools/support/json_input.h"
 #include "tools/support/mesh_client.h"
 
@@ -134,6 +135,7 @@ class SupervisionCommands : public std::enable_shared_from_this<SupervisionComma
   std::string where_;
   std::vector<std::string> tags_;
   std::vector<std::string> children_;
+  StatedRights rights_;  // of all children that are jobs
   aspen_supervisor_options_t supervisor_{};
   uint32_t size_ = 0;
   uint64_t count_ = 0;
@@ -181,16 +183,21 @@ Result<int> SupervisionCommands::start_children(MeshClient& client, Function fun
   TOOLS_TRY(const ChildLists lists, parse_children(children_));
   const size_t count = lists.names.size();
   const std::string joined = fmt::format("{}", fmt::join(tags_, " "));
-  std::vector<const char*> tags, where;
+  const std::string stated = rights_.json();
+  if (!stated.empty() && std::ranges::none_of(lists.payloads, &std::optional<std::string>::has_value))
+    return fail(kUsage, "only a job has rights, and no child is a job; add ,job to one");
+  std::vector<const char*> tags, where, rights;
   std::vector<aspen_bytes_t> payloads;
   for (size_t i = 0; i < count; ++i) {
     const std::optional<std::string>& payload = lists.payloads[i];
     tags.push_back(lists.kinds[i].empty() ? "" : joined.c_str());
     where.push_back(lists.kinds[i].empty() || payload ? "" : where_.c_str());
+    rights.push_back(payload ? stated.c_str() : "");
     payloads.push_back(payload ? aspen_bytes_t{payload->data(), payload->size()} : aspen_bytes_t{});
   }
   options.payloads = payloads.data();
-  options.payloads_count = count;
+  options.rights = rights.data();
+  options.payloads_count = options.rights_count = count;
   const std::vector<const char*> policies = pointers(lists.restarts);
   const std::vector<const char*> settings = pointers(lists.settings);
   options.restarts = policies.data();
@@ -341,6 +348,7 @@ void SupervisionCommands::add_supervise(CLI::App* daemon) {
                 "shop orders=counter report=counter,transient --strategy rest_for_one",
                 std::bind_front(&SupervisionCommands::supervise, this)));
   command->add_option("CHILD", children_, kChildSyntax)->option_text("...")->required();
+  rights_.add_to(command);
   placed(command)
       ->add_option("--strategy", text_, "one_for_one (the default), one_for_all or rest_for_one")
       ->option_text("NAME");
@@ -390,14 +398,13 @@ void SupervisionCommands::add_groups(CLI::App* daemon) {
                            name_.c_str(), size_),
                 "is resized");
   }));
-  placed(named(add(group, "add", "give a running supervisor further children", "shop mail=sender,shutdown=5s",
-                   [this](MeshClient& client) {
-                     return start_children(client, aspen_daemon_supervisor_add,
-                                           client.options(aspen_supervisor_add_options_init));
-                   })))
-      ->add_option("CHILD", children_, kChildSyntax)
-      ->option_text("...")
-      ->required();
+  CLI::App* extend = add(group, "add", "give a running supervisor further children",
+                         "shop mail=sender,shutdown=5s", [this](MeshClient& client) {
+                           return start_children(client, aspen_daemon_supervisor_add,
+                                                 client.options(aspen_supervisor_add_options_init));
+                         });
+  placed(named(extend))->add_option("CHILD", children_, kChildSyntax)->option_text("...")->required();
+  rights_.add_to(extend);
   required(named(add(group, "remove", "shut down a supervisor's child, and delete it with its state",
                      "shop mail", simple(aspen_daemon_supervisor_remove, "no longer has the child", &text_))),
            "CHILD", text_, "its name within the supervisor");

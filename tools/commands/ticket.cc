@@ -70,6 +70,21 @@ struct CreateArguments {
   int64_t valid_ns = 0;
 };
 
+// Unless it ends in a separator, a prefix looks like one name.
+void note_prefix(const std::string& entry) {
+  const size_t colon = entry.find(':');
+  if (colon == std::string::npos) return;
+  const std::string permission = entry.substr(0, colon), rest = entry.substr(colon + 1);
+  const std::string prefix = rest.substr(0, rest.find("@store="));
+  const bool can_be_exact = !permission.starts_with("kv-") && permission != "admin" && permission != "invite";
+  if (prefix.empty() || (can_be_exact && prefix.starts_with('=')) ||
+      std::string_view("/.:- ").contains(prefix.back()))
+    return;
+  fmt::print(
+      stderr, "note: {} is a prefix, so it also allows {}2{}\n", display(entry, 0), display(prefix, 0),
+      can_be_exact ? fmt::format("; for that one name, write {}:={}", permission, display(rest, 0)) : "");
+}
+
 Result<int> create(const Common& common, const CreateArguments& arguments) {
   TOOLS_TRY(const std::string prefix, decode(arguments.prefix, arguments.encoding));
   const Deadline deadline(common.timeout_ns);
@@ -102,6 +117,7 @@ Result<int> create(const Common& common, const CreateArguments& arguments) {
                "warning: this ticket has your permissions; with admin it can delete stores. For a program, "
                "use --prefix or --allow\n");
   }
+  if (isatty(STDERR_FILENO) != 0) std::ranges::for_each(arguments.allow, note_prefix);
   if (common.format == Format::JSON) {
     print_json({{"ticket", aspen_op_text(op.get())}});
   } else {
@@ -204,7 +220,8 @@ void add_ticket(Program& program) {
   creation
       ->add_option(
           "--allow", wanted->allow,
-          "only this permission, on names that start with PREFIX; repeatable. One of" + permission_list())
+          "only this permission, on names that start with PREFIX or on one =NAME; repeatable. One of" +
+              permission_list())
       ->option_text("PERMISSION[:PREFIX]")
       ->allow_extra_args(false)
       ->check([](const std::string& entry) {

@@ -30,6 +30,22 @@ void JobPolicy::add_to(CLI::App* command) {
   Program::add_time(command, "--retention", retention_ns, "how long the finished job is kept; default: 1d");
 }
 
+void StatedRights::add_to(CLI::App* command) {
+  const auto repeated = [command](const char* name, auto& values, const char* text, const char* description) {
+    command->add_option(name, values, description)->option_text(text)->allow_extra_args(false);
+  };
+  repeated("--allow", allow, "PERMISSION", "a permission of the job, as for a ticket");
+  repeated("--secret", secrets, "VAR=VAULT/NAME", "a secret for the job's environment");
+  repeated("--path", paths, "PATH[:rw]", "a path of the worker that the job may use");
+  command->add_flag("--confined", confined, "give the job no other rights; those three imply it");
+}
+
+std::string StatedRights::json() const {
+  if (!confined && allow.empty() && secrets.empty() && paths.empty()) return {};
+  return Json{{"allow", allow}, {"secrets", secrets}, {"paths", paths}}.dump(-1, ' ', false,
+                                                                             Json::error_handler_t::replace);
+}
+
 void JobPayload::add_to(CLI::App* command) {
   command->add_option("PAYLOAD", argument, "JSON, @FILE, or - for standard input; default: null")
       ->option_text(" ");

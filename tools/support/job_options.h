@@ -32,6 +32,27 @@ struct JobPolicy {
   }
 };
 
+struct StatedRights {
+  std::vector<std::string> allow, secrets, paths;
+  bool confined = false;
+  std::vector<const char*> allow_pointers, secret_pointers, path_pointers;
+
+  void add_to(CLI::App* command);
+  // For a supervisor's child: empty if none are stated.
+  std::string json() const;
+  template <typename Options>
+  Options apply(Options options) {
+    options.allow = (allow_pointers = c_strings(allow)).data();
+    options.allow_count = allow.size();
+    options.secrets = (secret_pointers = c_strings(secrets)).data();
+    options.secrets_count = secrets.size();
+    options.paths = (path_pointers = c_strings(paths)).data();
+    options.paths_count = paths.size();
+    options.confined = confined ? 1 : 0;
+    return options;
+  }
+};
+
 struct JobPayload {
   std::string argument;
   bool raw = false;

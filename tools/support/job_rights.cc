@@ -42,6 +42,13 @@ std::shared_ptr<Descriptor> open_place(const std::string& path) {
   return std::make_shared<Descriptor>(open(path.c_str(), O_PATH | O_CLOEXEC));
 }
 
+// PATH or PATH:rw.
+JobPath place_of(std::string_view right) {
+  return (JobPath(right.substr(0, right.size() - (right.ends_with(":rw") ? 3 : 0))) / "")
+      .lexically_normal()
+      .parent_path();
+}
+
 // The innermost of the worker's paths decides, as it does for a job without rights.
 Result<OpenPath> open_job_path(std::string_view asked, const SandboxPermissions& worker,
                                const Confinement& confinement) {
@@ -49,8 +56,7 @@ Result<OpenPath> open_job_path(std::string_view asked, const SandboxPermissions&
     return fail(ASPEN_BAD_REQUEST, "the job asks for the path {}, which {}", display(asked, 255), why);
   };
   const bool writes = asked.ends_with(":rw");
-  const JobPath path =
-      (JobPath(asked.substr(0, asked.size() - (writes ? 3 : 0))) / "").lexically_normal().parent_path();
+  const JobPath path = place_of(asked);
   std::string granted;
   for (const auto* paths : {&worker.readable, &worker.writable}) {
     for (const std::string& one : *paths) {
@@ -71,6 +77,24 @@ Result<OpenPath> open_job_path(std::string_view asked, const SandboxPermissions&
       !ticket_file_in(real, confinement).empty())
     return refuse("would show it the worker's ticket");
   return found;
+}
+
+// What lies both in the inherited paths and in the worker's.
+std::vector<std::string> granted_part(const std::vector<std::string>& inherited,
+                                      const SandboxPermissions& worker, const Confinement& confinement) {
+  std::vector<std::string> candidates;
+  for (const std::string& right : inherited) {
+    std::vector<std::string> places{place_of(right)};
+    const auto is_inside = [&right](const std::string& one) { return path_contains(place_of(right), one); };
+    for (const auto* paths : {&worker.readable, &worker.writable})
+      std::ranges::copy_if(*paths, std::back_inserter(places), is_inside);
+    for (const std::string& place : places) {
+      candidates.push_back(place);
+      if (right.ends_with(":rw")) candidates.push_back(place + ":rw");
+    }
+  }
+  std::erase_if(candidates, [&](const std::string& one) { return !open_job_path(one, worker, confinement); });
+  return candidates;
 }
 
 Result<> narrow_paths(const std::vector<std::string>& asked, SandboxPermissions& permissions,
@@ -167,6 +191,7 @@ JobRights::JobRights(const Confinement& confinement, const aspen_jobs_request_t&
     : confinement_(confinement),
       token_(request.token),
       has_permissions_(request.allow_count > 0),
+      inherits_(request.inherited != 0),
       secrets_(texts(request.secrets, request.secrets_count)),
       paths_(texts(request.paths, request.paths_count)) {}
 
@@ -177,7 +202,8 @@ JobRights::~JobRights() {
 }
 
 Result<> JobRights::apply(SandboxPermissions& permissions, SandboxCommand& command) {
-  TOOLS_CHECK(narrow_paths(paths_, permissions, confinement_));
+  TOOLS_CHECK(narrow_paths(inherits_ ? granted_part(paths_, permissions, confinement_) : paths_, permissions,
+                           confinement_));
   std::erase_if(command.environment, may_hold_ticket);
   for (const std::string& secret : secrets_) TOOLS_CHECK(add_secret(secret, command));
   return has_permissions_ ? add_ticket(permissions, command) : Result<>();

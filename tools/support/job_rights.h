@@ -45,7 +45,7 @@ class JobRights {
 
   const Confinement& confinement_;
   const uint64_t token_;
-  const bool has_permissions_;
+  const bool has_permissions_, inherits_;
   const std::vector<std::string> secrets_, paths_;
   std::string directory_;  // of the ticket
   std::jthread renewer_;

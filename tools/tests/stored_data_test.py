@@ -81,7 +81,7 @@ class StoredData(Case):
             self.assertEqual(member.contents(), self.expected["now"])
             self.assertEqual(member.ask("status")["cluster_version"], 1)
             with Member("second", "--join", member.ticket) as second:
-                self.assertEqual(second.ask("status")["cluster_version"], 6)
+                self.assertEqual(second.ask("status")["cluster_version"], 7)
                 self.assertEqual(second.contents(), self.expected["now"])
                 self.assertEqual(second.keys("--revision", self.expected["revision"]), self.expected["past"])
 

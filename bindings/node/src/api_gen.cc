@@ -2817,6 +2817,7 @@ Napi::Value daemon_supervise(Info info) {
   const auto c_where = in.text_list("where");
   const auto c_settings = in.text_list("settings");
   const auto c_payloads = in.bytes_list("payloads");
+  const auto c_rights = in.text_list("rights");
   if (!in.valid()) return in.throw_error();
   aspen_supervisor_options_t options;
   aspen_supervisor_options_init(&options, sizeof options);
@@ -2838,6 +2839,8 @@ Napi::Value daemon_supervise(Info info) {
   options.settings_count = c_settings.size();
   options.payloads = c_payloads.data();
   options.payloads_count = c_payloads.size();
+  options.rights = c_rights.data();
+  options.rights_count = c_rights.size();
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_supervise(node, c_name, c_children.data(), c_children.size(), c_kinds.data(),
                                   c_kinds.size(), &options, queue, tag, op);
@@ -2860,6 +2863,7 @@ Napi::Value daemon_supervisor_add(Info info) {
   const auto c_settings = in.text_list("settings");
   const auto c_life = in.bigint("life");
   const auto c_payloads = in.bytes_list("payloads");
+  const auto c_rights = in.text_list("rights");
   if (!in.valid()) return in.throw_error();
   aspen_supervisor_add_options_t options;
   aspen_supervisor_add_options_init(&options, sizeof options);
@@ -2875,6 +2879,8 @@ Napi::Value daemon_supervisor_add(Info info) {
   options.life = c_life;
   options.payloads = c_payloads.data();
   options.payloads_count = c_payloads.size();
+  options.rights = c_rights.data();
+  options.rights_count = c_rights.size();
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_supervisor_add(node, c_name, c_children.data(), c_children.size(), c_kinds.data(),
                                        c_kinds.size(), &options, queue, tag, op);
@@ -4045,6 +4051,10 @@ void flatten_jobs_info(FlatArray& to, const aspen_jobs_info_t& from) {
   to.add(from.json);
   to.add(from.result_blob);
   to.add(from.headers, from.headers_count);
+  to.add(from.rights);
+  to.add(from.allow, from.allow_count);
+  to.add(from.secrets, from.secrets_count);
+  to.add(from.paths, from.paths_count);
 }
 
 void flatten_jobs_failure(FlatArray& to, const aspen_jobs_failure_t& from) {
@@ -4118,6 +4128,7 @@ void flatten_jobs_request(FlatArray& to, const aspen_jobs_request_t& from) {
   to.add(from.secrets, from.secrets_count);
   to.add(from.paths, from.paths_count);
   to.add(from.names_release);
+  to.add(from.inherited);
 }
 
 void flatten_jobs_ticket(FlatArray& to, const aspen_jobs_ticket_t& from) {
@@ -4565,6 +4576,10 @@ Napi::Value jobs_schedule_set(Info info) {
   const auto c_time_zone = in.text("timeZone");
   const auto c_missed = in.text("missed");
   const auto c_overlap = in.text("overlap");
+  const auto c_allow = in.text_list("allow");
+  const auto c_secrets = in.text_list("secrets");
+  const auto c_paths = in.text_list("paths");
+  const auto c_confined = in.flag("confined");
   if (!in.valid()) return in.throw_error();
   aspen_jobs_schedule_options_t options;
   aspen_jobs_schedule_options_init(&options, sizeof options);
@@ -4581,6 +4596,13 @@ Napi::Value jobs_schedule_set(Info info) {
   options.time_zone = c_time_zone;
   options.missed = c_missed;
   options.overlap = c_overlap;
+  options.allow = c_allow.data();
+  options.allow_count = c_allow.size();
+  options.secrets = c_secrets.data();
+  options.secrets_count = c_secrets.size();
+  options.paths = c_paths.data();
+  options.paths_count = c_paths.size();
+  options.confined = c_confined;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_jobs_schedule_set(node, c_kind, c_name, c_payload.data(), c_payload.size(), c_json, &options,
                                    queue, tag, op);
@@ -4738,6 +4760,7 @@ Napi::Value jobs_work(Info info) {
   const auto c_step_cancel_grace_ns = in.number<int64_t>("stepCancelGraceNs");
   const auto c_confines = in.flag("confines");
   const auto c_allow = in.text_list("allow");
+  const auto c_requires_rights = in.flag("requiresRights");
   if (!in.valid()) return in.throw_error();
   aspen_jobs_work_options_t options;
   aspen_jobs_work_options_init(&options, sizeof options);
@@ -4764,6 +4787,7 @@ Napi::Value jobs_work(Info info) {
   options.confines = c_confines;
   options.allow = c_allow.data();
   options.allow_count = c_allow.size();
+  options.requires_rights = c_requires_rights;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_jobs_work(node, c_kind, &options, queue, tag, op);
   };
@@ -4991,6 +5015,10 @@ Napi::Value jobs_worker_start(Info info) {
   const auto c_backoff_ns = in.number<int64_t>("backoffNs");
   const auto c_attempt_timeout_ns = in.number<int64_t>("attemptTimeoutNs");
   const auto c_retention_ns = in.number<int64_t>("retentionNs");
+  const auto c_allow = in.text_list("allow");
+  const auto c_secrets = in.text_list("secrets");
+  const auto c_paths = in.text_list("paths");
+  const auto c_confined = in.flag("confined");
   if (!in.valid()) return in.throw_error();
   aspen_jobs_child_options_t options;
   aspen_jobs_child_options_init(&options, sizeof options);
@@ -5002,6 +5030,13 @@ Napi::Value jobs_worker_start(Info info) {
   options.backoff_ns = c_backoff_ns;
   options.attempt_timeout_ns = c_attempt_timeout_ns;
   options.retention_ns = c_retention_ns;
+  options.allow = c_allow.data();
+  options.allow_count = c_allow.size();
+  options.secrets = c_secrets.data();
+  options.secrets_count = c_secrets.size();
+  options.paths = c_paths.data();
+  options.paths_count = c_paths.size();
+  options.confined = c_confined;
   const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_jobs_worker_start(handle, c_token, c_kind, c_payload.data(), c_payload.size(), c_json,
                                    &options, queue, tag, op);
@@ -5152,6 +5187,21 @@ Napi::Value jobs_worker_configure(Info info) {
       info.Env(),
       aspen_jobs_worker_configure(handle, c_token, c_command, c_priority, c_tags.data(), c_tags.size(),
                                   c_attempts_max, c_backoff_ns, c_attempt_timeout_ns, c_retention_ns));
+}
+
+Napi::Value jobs_worker_confine(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_jobs_worker_t>("jobsWorker");
+  const auto c_token = in.bigint("token");
+  const auto c_command = in.bigint("command");
+  const auto c_allow = in.text_list("allow");
+  const auto c_secrets = in.text_list("secrets");
+  const auto c_paths = in.text_list("paths");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(
+      info.Env(),
+      aspen_jobs_worker_confine(handle, c_token, c_command, c_allow.data(), c_allow.size(), c_secrets.data(),
+                                c_secrets.size(), c_paths.data(), c_paths.size()));
 }
 
 Napi::Value jobs_worker_cancel_grace(Info info) {
@@ -7736,6 +7786,7 @@ Napi::Value scope_supervise(Info info) {
   const auto c_where = in.text_list("where");
   const auto c_settings = in.text_list("settings");
   const auto c_payloads = in.bytes_list("payloads");
+  const auto c_rights = in.text_list("rights");
   if (!in.valid()) return in.throw_error();
   aspen_supervisor_options_t options;
   aspen_supervisor_options_init(&options, sizeof options);
@@ -7757,6 +7808,8 @@ Napi::Value scope_supervise(Info info) {
   options.settings_count = c_settings.size();
   options.payloads = c_payloads.data();
   options.payloads_count = c_payloads.size();
+  options.rights = c_rights.data();
+  options.rights_count = c_rights.size();
   const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_scope_supervise(handle, c_name, c_children.data(), c_children.size(), c_kinds.data(),
                                  c_kinds.size(), &options, queue, tag, op);
@@ -8444,6 +8497,7 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "jobsWorkerUnwind", jobs_worker_unwind);
   add_function(exports, "jobsWorkerIssue", jobs_worker_issue);
   add_function(exports, "jobsWorkerConfigure", jobs_worker_configure);
+  add_function(exports, "jobsWorkerConfine", jobs_worker_confine);
   add_function(exports, "jobsWorkerCancelGrace", jobs_worker_cancel_grace);
   add_function(exports, "jobsWorkerChange", jobs_worker_change);
   add_function(exports, "jobsWorkerComplete", jobs_worker_complete);

@@ -308,6 +308,10 @@ class JobsInfoRow:
         "json",
         "result_blob",
         "headers",
+        "rights",
+        "allow",
+        "secrets",
+        "paths",
     )
 
     def __init__(
@@ -332,6 +336,10 @@ class JobsInfoRow:
         json: bool,
         result_blob: str,
         headers: dict[str, str],
+        rights: str,
+        allow: list[str],
+        secrets: list[str],
+        paths: list[str],
     ) -> None:
         self.id = id
         self.kind = kind
@@ -353,6 +361,10 @@ class JobsInfoRow:
         self.json = json
         self.result_blob = result_blob
         self.headers = headers
+        self.rights = rights
+        self.allow = allow
+        self.secrets = secrets
+        self.paths = paths
 
 
 class _JobInfoTuple(NamedTuple):
@@ -388,10 +400,18 @@ class _JobInfoTuple(NamedTuple):
 
 
 class JobInfo(_JobInfoTuple):
-    """A job's state. Not in the tuple: `headers`."""
+    """A job's state. Not in the tuple: `headers`, `rights`, `allow`, `secrets`, `paths`."""
 
     headers: Mapping[str, str] = MappingProxyType({})
     """Empty in a list."""
+    rights: str | None = None
+    """Stated, or inherited as a limit from the job that made it; empty without any, and in a list."""
+    allow: list[str] | None = None
+    """The permissions among those rights."""
+    secrets: list[str] | None = None
+    """The secrets among them."""
+    paths: list[str] | None = None
+    """The paths among them."""
 
 
 def to_jobs_info(row: JobsInfoRow, payload: Any) -> JobInfo:
@@ -416,6 +436,10 @@ def to_jobs_info(row: JobsInfoRow, payload: Any) -> JobInfo:
         row.result_blob if row.result_blob else None,
     )
     record.headers = row.headers
+    record.rights = row.rights if row.rights else None
+    record.allow = row.allow if row.allow else None
+    record.secrets = row.secrets if row.secrets else None
+    record.paths = row.paths if row.paths else None
     return record
 
 
@@ -928,7 +952,7 @@ def read_upgrade_state(op: _native.Op) -> UpgradeState:
     return to_upgrade_state(UpgradeStateRow(*row))
 
 
-JobsChildOptions = tuple[int, list[str], int, int, int, int]
+JobsChildOptions = tuple[int, list[str], int, int, int, int, list[str], list[str], list[str]]
 
 
 def jobs_child_options(
@@ -939,6 +963,9 @@ def jobs_child_options(
     backoff: Duration | None = None,
     attempt_timeout: Duration | None = None,
     retention: Duration | None = None,
+    allow: Iterable[str] | None = None,
+    secrets: Iterable[str] | None = None,
+    paths: Iterable[str] | None = None,
 ) -> JobsChildOptions:
     return (
         _values.to_signed(priority, "priority"),
@@ -947,6 +974,9 @@ def jobs_child_options(
         to_wait_ns(backoff, "backoff"),
         to_nanoseconds(attempt_timeout, "attempt_timeout"),
         to_nanoseconds(retention, "retention"),
+        _values.to_texts(allow, "allow"),
+        _values.to_texts(secrets, "secrets"),
+        _values.to_texts(paths, "paths"),
     )
 
 
@@ -1006,6 +1036,7 @@ def daemon_supervise(
     where: list[str],
     settings: list[str],
     payloads: list[bytes],
+    rights: list[str],
     timeout: Duration | None = None,
 ) -> Call[DaemonGroupRow]:
     submit = partial(
@@ -1026,6 +1057,7 @@ def daemon_supervise(
         where,
         settings,
         payloads,
+        rights,
         to_nanoseconds(timeout),
     )
     return Call(submit, read_daemon_group)
@@ -1043,6 +1075,7 @@ def daemon_supervisor_add(
     settings: list[str],
     life: int = 0,
     payloads: list[bytes],
+    rights: list[str],
     timeout: Duration | None = None,
 ) -> Call[DaemonGroupRow]:
     submit = partial(
@@ -1057,6 +1090,7 @@ def daemon_supervisor_add(
         settings,
         life,
         payloads,
+        rights,
         to_nanoseconds(timeout),
     )
     return Call(submit, read_daemon_group)
@@ -1916,6 +1950,10 @@ def jobs_schedule_set(
     time_zone: str = "",
     missed: str = "",
     overlap: str = "",
+    allow: Iterable[str] | None = None,
+    secrets: Iterable[str] | None = None,
+    paths: Iterable[str] | None = None,
+    confined: bool = False,
     timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
@@ -1936,6 +1974,10 @@ def jobs_schedule_set(
         to_name(time_zone, "time_zone"),
         to_name(missed, "missed"),
         to_name(overlap, "overlap"),
+        _values.to_texts(allow, "allow"),
+        _values.to_texts(secrets, "secrets"),
+        _values.to_texts(paths, "paths"),
+        confined,
         to_nanoseconds(timeout),
     )
     return Call(submit, _nothing)
@@ -2083,6 +2125,7 @@ def jobs_work(
     step_cancel_grace: int = 0,
     confines: bool = False,
     allow: list[str],
+    requires_rights: bool = False,
     timeout: Duration | None = None,
 ) -> Call[_native.JobsWorker]:
     submit = partial(
@@ -2109,6 +2152,7 @@ def jobs_work(
         step_cancel_grace,
         confines,
         allow,
+        requires_rights,
         to_nanoseconds(timeout),
     )
     return Call(submit, _native.take_jobs_worker)
@@ -2244,6 +2288,7 @@ def scope_supervise(
     where: list[str],
     settings: list[str],
     payloads: list[bytes],
+    rights: list[str],
     timeout: Duration | None = None,
 ) -> Call[int]:
     submit = partial(
@@ -2264,6 +2309,7 @@ def scope_supervise(
         where,
         settings,
         payloads,
+        rights,
         to_nanoseconds(timeout),
     )
     return Call(submit, read_scope_group)

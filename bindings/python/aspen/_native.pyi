@@ -1495,7 +1495,7 @@ def read_rebalanced(op: Op, /) -> tuple[int, int]:
     """(daemons, moved)"""
 
 def daemon_supervise(
-    node: Node, name: str, children: list[str], kinds: list[str], strategy: str, restarts_max: int, period_ns: int, backoff_ns: int, backoff_max_ns: int, restarts: list[str], tags: list[str], spread: str, is_volatile: bool, where: list[str], settings: list[str], payloads: list[bytes], timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, children: list[str], kinds: list[str], strategy: str, restarts_max: int, period_ns: int, backoff_ns: int, backoff_max_ns: int, restarts: list[str], tags: list[str], spread: str, is_volatile: bool, where: list[str], settings: list[str], payloads: list[bytes], rights: list[str], timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Creates a supervisor, which starts the daemons NAME/CHILD in order and restarts them when they
     exit. A daemon's setting is shutdown_ns=N. A child with an empty kind and the setting strategy=NAME is
@@ -1504,7 +1504,7 @@ def daemon_supervise(
     which also takes attempts_max and attempt_timeout_ns. Result: read_daemon_group."""
 
 def daemon_supervisor_add(
-    node: Node, name: str, children: list[str], kinds: list[str], restarts: list[str], tags: list[str], where: list[str], settings: list[str], life: int, payloads: list[bytes], timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, children: list[str], kinds: list[str], restarts: list[str], tags: list[str], where: list[str], settings: list[str], life: int, payloads: list[bytes], rights: list[str], timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Adds children to a running supervisor, and waits until they run. CHILD/OTHER goes to the nested
     supervisor CHILD. Result: read_daemon_group."""
@@ -1913,13 +1913,15 @@ def read_jobs_changed(op: Op, /) -> tuple[bool]:
 def read_jobs_count(op: Op, /) -> tuple[int]:
     """(jobs)"""
 
-def read_jobs_info(op: Op, /) -> tuple[str, str, str, int, list[str], int, int, int, int, str, str, str, int, int, int, int, bytes, bool, str, dict[str, str]]:
+def read_jobs_info(op: Op, /) -> tuple[str, str, str, int, list[str], int, int, int, int, str, str, str, int, int, int, int, bytes, bool, str, dict[str, str], str, list[str], list[str], list[str]]:
     """(id, kind, state, priority, tags, attempt, attempts_max, steps, percent, note, error, worker,
-    submitted_ms, started_ms, finished_ms, tick_ms, payload, json, result_blob, headers)"""
+    submitted_ms, started_ms, finished_ms, tick_ms, payload, json, result_blob, headers, rights, allow,
+    secrets, paths)"""
 
-def read_jobs_info_list(op: Op, /) -> list[tuple[str, str, str, int, list[str], int, int, int, int, str, str, str, int, int, int, int, bytes, bool, str, dict[str, str]]]:
+def read_jobs_info_list(op: Op, /) -> list[tuple[str, str, str, int, list[str], int, int, int, int, str, str, str, int, int, int, int, bytes, bool, str, dict[str, str], str, list[str], list[str], list[str]]]:
     """(id, kind, state, priority, tags, attempt, attempts_max, steps, percent, note, error, worker,
-    submitted_ms, started_ms, finished_ms, tick_ms, payload, json, result_blob, headers)"""
+    submitted_ms, started_ms, finished_ms, tick_ms, payload, json, result_blob, headers, rights, allow,
+    secrets, paths)"""
 
 def read_jobs_failure_list(op: Op, /) -> list[tuple[int, int, str, str, str]]:
     """(attempt, time_ms, worker, error, trace)"""
@@ -1940,9 +1942,9 @@ def read_jobs_tick_list(op: Op, /) -> list[tuple[int]]:
 def read_jobs_hook_info_list(op: Op, /) -> list[tuple[str, str, bool, bytes]]:
     """(kind, name, members, prefix)"""
 
-def read_jobs_request_list(op: Op, /) -> list[tuple[int, bool, str, bytes, bool, int, bool, int, dict[str, str], bool, int, str, bool, bool, list[str], list[str], list[str], bool]]:
+def read_jobs_request_list(op: Op, /) -> list[tuple[int, bool, str, bytes, bool, int, bool, int, dict[str, str], bool, int, str, bool, bool, list[str], list[str], list[str], bool, bool]]:
     """(token, cancel, id, payload, json, attempt, compensating, tick_ms, headers, ordered, handler,
-    defaults, strict, confined, allow, secrets, paths, names_release)"""
+    defaults, strict, confined, allow, secrets, paths, names_release, inherited)"""
 
 def read_jobs_ticket(op: Op, /) -> tuple[str]:
     """(text)"""
@@ -2070,7 +2072,7 @@ def jobs_kinds(
     received; an empty page is the end. Result: read_jobs_kind_info_list."""
 
 def jobs_schedule_set(
-    node: Node, kind: str, name: str, payload: bytes, json: bool, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, every_ns: int, cron: str, time_zone: str, missed: str, overlap: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, name: str, payload: bytes, json: bool, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, every_ns: int, cron: str, time_zone: str, missed: str, overlap: str, allow: list[str], secrets: list[str], paths: list[str], confined: bool, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Creates or replaces a schedule. If its times are unchanged, so is its next tick."""
 
@@ -2107,7 +2109,7 @@ def jobs_hooks(
     """Lists all hooks by kind and name. Result: read_jobs_hook_info_list."""
 
 def jobs_work(
-    node: Node, kind: str, concurrency: int, lease_ns: int, tags: list[str], workflow: bool, strict: bool, turns: bool, replay_always: bool, lenient: bool, replay_checks: str, defaults: str, retry_for_ns: int, failed_retention_ns: int, on_error: str, step_policy: str, step_attempts_max: int, step_backoff_ns: int, step_timeout_ns: int, step_cancel_grace_ns: int, confines: bool, allow: list[str], timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, concurrency: int, lease_ns: int, tags: list[str], workflow: bool, strict: bool, turns: bool, replay_always: bool, lenient: bool, replay_checks: str, defaults: str, retry_for_ns: int, failed_retention_ns: int, on_error: str, step_policy: str, step_attempts_max: int, step_backoff_ns: int, step_timeout_ns: int, step_cancel_grace_ns: int, confines: bool, allow: list[str], requires_rights: bool, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Starts a worker for a kind. Result: take_jobs_worker."""
 
@@ -2199,7 +2201,7 @@ def jobs_worker_wait(
     read_jobs_step."""
 
 def jobs_worker_start(
-    jobs_worker: JobsWorker, token: int, kind: str, payload: bytes, json: bool, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    jobs_worker: JobsWorker, token: int, kind: str, payload: bytes, json: bool, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, allow: list[str], secrets: list[str], paths: list[str], confined: bool, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """A step that submits a child job once, and whose value is the child's id. A child that has not ended
     when the workflow ends is cancelled. Result: read_jobs_step."""
@@ -2259,6 +2261,13 @@ def jobs_worker_configure(
     """Gives options to the command that is issued next under this number. A child takes all of them. A
     step takes `attempts_max`, `backoff_ns` and `attempt_timeout_ns` as its policy, and then its last
     failure is recorded. Does not wait, and ignores a request that has ended."""
+
+def jobs_worker_confine(
+    jobs_worker: JobsWorker, token: int, command: int, allow: list[str], secrets: list[str], paths: list[str], /
+) -> int:
+    """States the rights of the child that is issued next under this number, as the options of
+    aspen_jobs_submit do. Call it after aspen_jobs_worker_configure. It needs cluster version 7. Does not
+    wait, and ignores a request that has ended."""
 
 def jobs_worker_cancel_grace(
     jobs_worker: JobsWorker, token: int, command: int, grace_ns: int, /
@@ -3171,7 +3180,7 @@ def scope_spawn(
     """Starts a daemon that is shut down and deleted when the scope ends."""
 
 def scope_supervise(
-    scope: Scope, name: str, children: list[str], kinds: list[str], strategy: str, restarts_max: int, period_ns: int, backoff_ns: int, backoff_max_ns: int, restarts: list[str], tags: list[str], spread: str, is_volatile: bool, where: list[str], settings: list[str], payloads: list[bytes], timeout_ns: int, queue: Queue | None, tag: int, /
+    scope: Scope, name: str, children: list[str], kinds: list[str], strategy: str, restarts_max: int, period_ns: int, backoff_ns: int, backoff_max_ns: int, restarts: list[str], tags: list[str], spread: str, is_volatile: bool, where: list[str], settings: list[str], payloads: list[bytes], rights: list[str], timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """As aspen_daemon_supervise, but it is stopped when the scope ends. Result: read_scope_group."""
 

@@ -2190,7 +2190,7 @@ Op daemon_supervise(Node& node, const py::str& name, const std::vector<py::str>&
                     const std::vector<py::str>& restarts, const std::vector<py::str>& tags,
                     const py::str& spread, bool is_volatile, const std::vector<py::str>& where,
                     const std::vector<py::str>& settings, const std::vector<py::bytes>& payloads,
-                    int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                    const std::vector<py::str>& rights, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_children = c_text_list("children", children);
   const auto c_kinds = c_text_list("kinds", kinds);
@@ -2206,6 +2206,7 @@ Op daemon_supervise(Node& node, const py::str& name, const std::vector<py::str>&
   const auto c_where = c_text_list("where", where);
   const auto c_settings = c_text_list("settings", settings);
   const auto c_payloads = c_bytes_list(payloads);
+  const auto c_rights = c_text_list("rights", rights);
   const auto c_timeout_ns = timeout_ns;
   aspen_supervisor_options_t options;
   aspen_supervisor_options_init(&options, sizeof options);
@@ -2227,6 +2228,8 @@ Op daemon_supervise(Node& node, const py::str& name, const std::vector<py::str>&
   options.settings_count = c_settings.size();
   options.payloads = c_payloads.data();
   options.payloads_count = c_payloads.size();
+  options.rights = c_rights.data();
+  options.rights_count = c_rights.size();
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_supervise(node.handle(), c_name, c_children.data(), c_children.size(), c_kinds.data(),
@@ -2238,8 +2241,8 @@ Op daemon_supervisor_add(Node& node, const py::str& name, const std::vector<py::
                          const std::vector<py::str>& kinds, const std::vector<py::str>& restarts,
                          const std::vector<py::str>& tags, const std::vector<py::str>& where,
                          const std::vector<py::str>& settings, uint64_t life,
-                         const std::vector<py::bytes>& payloads, int64_t timeout_ns, Queue* queue,
-                         uint64_t tag) {
+                         const std::vector<py::bytes>& payloads, const std::vector<py::str>& rights,
+                         int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_children = c_text_list("children", children);
   const auto c_kinds = c_text_list("kinds", kinds);
@@ -2249,6 +2252,7 @@ Op daemon_supervisor_add(Node& node, const py::str& name, const std::vector<py::
   const auto c_settings = c_text_list("settings", settings);
   const auto c_life = life;
   const auto c_payloads = c_bytes_list(payloads);
+  const auto c_rights = c_text_list("rights", rights);
   const auto c_timeout_ns = timeout_ns;
   aspen_supervisor_add_options_t options;
   aspen_supervisor_add_options_init(&options, sizeof options);
@@ -2264,6 +2268,8 @@ Op daemon_supervisor_add(Node& node, const py::str& name, const std::vector<py::
   options.life = c_life;
   options.payloads = c_payloads.data();
   options.payloads_count = c_payloads.size();
+  options.rights = c_rights.data();
+  options.rights_count = c_rights.size();
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_supervisor_add(node.handle(), c_name, c_children.data(), c_children.size(), c_kinds.data(),
@@ -3198,7 +3204,9 @@ py::tuple jobs_info_tuple(const aspen_jobs_info_t& from) {
       to_python(from.steps), to_python(from.percent), to_python(from.note), to_python(from.error),
       to_python(from.worker), to_python(from.submitted_ms), to_python(from.started_ms),
       to_python(from.finished_ms), to_python(from.tick_ms), to_python(from.payload, from.payload_size),
-      to_python(from.json), to_python(from.result_blob), to_python(from.headers, from.headers_count));
+      to_python(from.json), to_python(from.result_blob), to_python(from.headers, from.headers_count),
+      to_python(from.rights), to_python(from.allow, from.allow_count),
+      to_python(from.secrets, from.secrets_count), to_python(from.paths, from.paths_count));
 }
 
 py::tuple jobs_failure_tuple(const aspen_jobs_failure_t& from) {
@@ -3241,7 +3249,7 @@ py::tuple jobs_request_tuple(const aspen_jobs_request_t& from) {
                         to_python(from.handler), to_python(from.defaults), to_python(from.strict),
                         to_python(from.confined), to_python(from.allow, from.allow_count),
                         to_python(from.secrets, from.secrets_count), to_python(from.paths, from.paths_count),
-                        to_python(from.names_release));
+                        to_python(from.names_release), to_python(from.inherited));
 }
 
 py::tuple jobs_ticket_tuple(const aspen_jobs_ticket_t& from) {
@@ -3568,7 +3576,9 @@ Op jobs_schedule_set(Node& node, const py::str& kind, const py::str& name, const
                      bool json, int64_t priority, const std::vector<py::str>& tags, uint32_t attempts_max,
                      int64_t backoff_ns, int64_t attempt_timeout_ns, int64_t retention_ns, int64_t every_ns,
                      const py::str& cron, const py::str& time_zone, const py::str& missed,
-                     const py::str& overlap, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                     const py::str& overlap, const std::vector<py::str>& allow,
+                     const std::vector<py::str>& secrets, const std::vector<py::str>& paths, bool confined,
+                     int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_name = c_text("name", name);
   const auto c_payload = std::string_view(payload);
@@ -3584,6 +3594,10 @@ Op jobs_schedule_set(Node& node, const py::str& kind, const py::str& name, const
   const auto c_time_zone = c_text("time_zone", time_zone);
   const auto c_missed = c_text("missed", missed);
   const auto c_overlap = c_text("overlap", overlap);
+  const auto c_allow = c_text_list("allow", allow);
+  const auto c_secrets = c_text_list("secrets", secrets);
+  const auto c_paths = c_text_list("paths", paths);
+  const auto c_confined = static_cast<uint8_t>(confined);
   const auto c_timeout_ns = timeout_ns;
   aspen_jobs_schedule_options_t options;
   aspen_jobs_schedule_options_init(&options, sizeof options);
@@ -3600,6 +3614,13 @@ Op jobs_schedule_set(Node& node, const py::str& kind, const py::str& name, const
   options.time_zone = c_time_zone;
   options.missed = c_missed;
   options.overlap = c_overlap;
+  options.allow = c_allow.data();
+  options.allow_count = c_allow.size();
+  options.secrets = c_secrets.data();
+  options.secrets_count = c_secrets.size();
+  options.paths = c_paths.data();
+  options.paths_count = c_paths.size();
+  options.confined = c_confined;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_jobs_schedule_set(node.handle(), c_kind, c_name, c_payload.data(), c_payload.size(), c_json,
@@ -3712,7 +3733,7 @@ Op jobs_work(Node& node, const py::str& kind, uint32_t concurrency, int64_t leas
              int64_t failed_retention_ns, const py::str& on_error, const py::str& step_policy,
              uint32_t step_attempts_max, int64_t step_backoff_ns, int64_t step_timeout_ns,
              int64_t step_cancel_grace_ns, bool confines, const std::vector<py::str>& allow,
-             int64_t timeout_ns, Queue* queue, uint64_t tag) {
+             bool requires_rights, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_concurrency = concurrency;
   const auto c_lease_ns = lease_ns;
@@ -3734,6 +3755,7 @@ Op jobs_work(Node& node, const py::str& kind, uint32_t concurrency, int64_t leas
   const auto c_step_cancel_grace_ns = step_cancel_grace_ns;
   const auto c_confines = static_cast<uint8_t>(confines);
   const auto c_allow = c_text_list("allow", allow);
+  const auto c_requires_rights = static_cast<uint8_t>(requires_rights);
   const auto c_timeout_ns = timeout_ns;
   aspen_jobs_work_options_t options;
   aspen_jobs_work_options_init(&options, sizeof options);
@@ -3760,6 +3782,7 @@ Op jobs_work(Node& node, const py::str& kind, uint32_t concurrency, int64_t leas
   options.confines = c_confines;
   options.allow = c_allow.data();
   options.allow_count = c_allow.size();
+  options.requires_rights = c_requires_rights;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_jobs_work(node.handle(), c_kind, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_jobs_work");
@@ -3921,8 +3944,10 @@ Op jobs_worker_wait(JobsWorker& jobs_worker, uint64_t token, const py::str& name
 
 Op jobs_worker_start(JobsWorker& jobs_worker, uint64_t token, const py::str& kind, const py::bytes& payload,
                      bool json, int64_t priority, const std::vector<py::str>& tags, uint32_t attempts_max,
-                     int64_t backoff_ns, int64_t attempt_timeout_ns, int64_t retention_ns, int64_t timeout_ns,
-                     Queue* queue, uint64_t tag) {
+                     int64_t backoff_ns, int64_t attempt_timeout_ns, int64_t retention_ns,
+                     const std::vector<py::str>& allow, const std::vector<py::str>& secrets,
+                     const std::vector<py::str>& paths, bool confined, int64_t timeout_ns, Queue* queue,
+                     uint64_t tag) {
   const auto c_token = token;
   const auto c_kind = c_text("kind", kind);
   const auto c_payload = std::string_view(payload);
@@ -3933,6 +3958,10 @@ Op jobs_worker_start(JobsWorker& jobs_worker, uint64_t token, const py::str& kin
   const auto c_backoff_ns = backoff_ns;
   const auto c_attempt_timeout_ns = attempt_timeout_ns;
   const auto c_retention_ns = retention_ns;
+  const auto c_allow = c_text_list("allow", allow);
+  const auto c_secrets = c_text_list("secrets", secrets);
+  const auto c_paths = c_text_list("paths", paths);
+  const auto c_confined = static_cast<uint8_t>(confined);
   const auto c_timeout_ns = timeout_ns;
   aspen_jobs_child_options_t options;
   aspen_jobs_child_options_init(&options, sizeof options);
@@ -3944,6 +3973,13 @@ Op jobs_worker_start(JobsWorker& jobs_worker, uint64_t token, const py::str& kin
   options.backoff_ns = c_backoff_ns;
   options.attempt_timeout_ns = c_attempt_timeout_ns;
   options.retention_ns = c_retention_ns;
+  options.allow = c_allow.data();
+  options.allow_count = c_allow.size();
+  options.secrets = c_secrets.data();
+  options.secrets_count = c_secrets.size();
+  options.paths = c_paths.data();
+  options.paths_count = c_paths.size();
+  options.confined = c_confined;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_jobs_worker_start(jobs_worker.get(), c_token, c_kind, c_payload.data(), c_payload.size(), c_json,
@@ -4068,6 +4104,18 @@ int32_t jobs_worker_configure(JobsWorker& jobs_worker, uint64_t token, uint64_t 
   return aspen_jobs_worker_configure(jobs_worker.get(), c_token, c_command, c_priority, c_tags.data(),
                                      c_tags.size(), c_attempts_max, c_backoff_ns, c_attempt_timeout_ns,
                                      c_retention_ns);
+}
+
+int32_t jobs_worker_confine(JobsWorker& jobs_worker, uint64_t token, uint64_t command,
+                            const std::vector<py::str>& allow, const std::vector<py::str>& secrets,
+                            const std::vector<py::str>& paths) {
+  const auto c_token = token;
+  const auto c_command = command;
+  const auto c_allow = c_text_list("allow", allow);
+  const auto c_secrets = c_text_list("secrets", secrets);
+  const auto c_paths = c_text_list("paths", paths);
+  return aspen_jobs_worker_confine(jobs_worker.get(), c_token, c_command, c_allow.data(), c_allow.size(),
+                                   c_secrets.data(), c_secrets.size(), c_paths.data(), c_paths.size());
 }
 
 int32_t jobs_worker_cancel_grace(JobsWorker& jobs_worker, uint64_t token, uint64_t command,
@@ -6096,7 +6144,7 @@ Op scope_supervise(Scope& scope, const py::str& name, const std::vector<py::str>
                    const std::vector<py::str>& restarts, const std::vector<py::str>& tags,
                    const py::str& spread, bool is_volatile, const std::vector<py::str>& where,
                    const std::vector<py::str>& settings, const std::vector<py::bytes>& payloads,
-                   int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                   const std::vector<py::str>& rights, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_children = c_text_list("children", children);
   const auto c_kinds = c_text_list("kinds", kinds);
@@ -6112,6 +6160,7 @@ Op scope_supervise(Scope& scope, const py::str& name, const std::vector<py::str>
   const auto c_where = c_text_list("where", where);
   const auto c_settings = c_text_list("settings", settings);
   const auto c_payloads = c_bytes_list(payloads);
+  const auto c_rights = c_text_list("rights", rights);
   const auto c_timeout_ns = timeout_ns;
   aspen_supervisor_options_t options;
   aspen_supervisor_options_init(&options, sizeof options);
@@ -6133,6 +6182,8 @@ Op scope_supervise(Scope& scope, const py::str& name, const std::vector<py::str>
   options.settings_count = c_settings.size();
   options.payloads = c_payloads.data();
   options.payloads_count = c_payloads.size();
+  options.rights = c_rights.data();
+  options.rights_count = c_rights.size();
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_scope_supervise(scope.get(), c_name, c_children.data(), c_children.size(), c_kinds.data(),
@@ -6969,6 +7020,7 @@ void bind_api(py::module_& module) {
   module.def("jobs_worker_unwind", &unpacked<jobs_worker_unwind>);
   module.def("jobs_worker_issue", &unpacked<jobs_worker_issue>);
   module.def("jobs_worker_configure", &unpacked<jobs_worker_configure>);
+  module.def("jobs_worker_confine", &unpacked<jobs_worker_confine>);
   module.def("jobs_worker_cancel_grace", &unpacked<jobs_worker_cancel_grace>);
   module.def("jobs_worker_change", &unpacked<jobs_worker_change>);
   module.def("jobs_worker_complete", &unpacked<jobs_worker_complete>);

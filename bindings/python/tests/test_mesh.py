@@ -128,4 +128,4 @@ def test_a_daemon_migrates_and_survives_its_killed_host(client, ticket):
         assert list(map(int, replies)) == list(range(1, 101))
     assert visits.call("1", timeout=WAIT) == b"101"
     assert visits.info().host == client.id
-    assert client.status().cluster_version == 6
+    assert client.status().cluster_version == 7

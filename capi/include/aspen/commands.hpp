@@ -64,6 +64,9 @@ class Commands {
       Arguments().text(command.name);  // if `issue` threw, the next command would get these options
       worker_.configure(token_, number, options->priority, options->tags, options->attempts_max,
                         options->backoff, options->attempt_timeout, options->retention);
+      if (options->confined || !options->allow.empty() || !options->secrets.empty() ||
+          !options->paths.empty())
+        worker_.confine(token_, number, options->allow, options->secrets, options->paths);
     }
     if (command.cancel_grace != Duration::zero()) worker_.cancel_grace(token_, number, command.cancel_grace);
     const Body none;

@@ -2139,6 +2139,8 @@ struct SupervisorOptions {
   Strings where{};          // per child: a predicate that its host must match
   Strings settings{};       // per child: KEY=VALUE words; see the operation
   Strings payloads{};       // per child: the payload, if it is a job
+  Strings rights{};  // per child: empty, or a job's rights as a JSON object with the lists allow, secrets and
+                     // paths
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<SupervisorOptions> = true;
@@ -2165,6 +2167,8 @@ inline aspen_supervisor_options_t supervisor_options(Arguments& in, const Superv
   c.settings_count = options.settings.size();
   c.payloads = in.bytes_list(options.payloads);
   c.payloads_count = options.payloads.size();
+  c.rights = in.text_list(options.rights);
+  c.rights_count = options.rights.size();
   return c;
 }
 }  // namespace detail
@@ -2177,6 +2181,7 @@ struct SupervisorAddOptions {
   Strings settings{};  // likewise
   uint64_t life{};     // if not 0, NOT_FOUND unless the supervisor has this life
   Strings payloads{};  // per child, as when a supervisor is created
+  Strings rights{};    // likewise
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<SupervisorAddOptions> = true;
@@ -2198,6 +2203,8 @@ inline aspen_supervisor_add_options_t supervisor_add_options(Arguments& in,
   c.life = options.life;
   c.payloads = in.bytes_list(options.payloads);
   c.payloads_count = options.payloads.size();
+  c.rights = in.text_list(options.rights);
+  c.rights_count = options.rights.size();
   return c;
 }
 }  // namespace detail
@@ -2851,6 +2858,11 @@ struct JobsInfo {
   bool json{};
   std::string result_blob{};  // the digest of a large result
   Headers headers{};          // empty in a list
+  std::string rights{};  // stated, or inherited as a limit from the job that made it; empty without any, and
+                         // in a list
+  Strings allow{};       // the permissions among those rights
+  Strings secrets{};     // the secrets among them
+  Strings paths{};       // the paths among them
 };
 
 template <>
@@ -2875,7 +2887,11 @@ struct detail::From<JobsInfo> {
             to_bytes(c.payload, c.payload_size),
             static_cast<bool>(c.json),
             c.result_blob,
-            to_header_list(c.headers, c.headers_count)};
+            to_header_list(c.headers, c.headers_count),
+            c.rights,
+            to_text_list(c.allow, c.allow_count),
+            to_text_list(c.secrets, c.secrets_count),
+            to_text_list(c.paths, c.paths_count)};
   }
   static JobsInfo read(aspen_op_t* op) { return convert(*aspen_op_jobs_info(op)); }
   static constexpr auto list = aspen_op_jobs_info_list;
@@ -3017,6 +3033,8 @@ struct JobsRequest {
   Strings secrets{};       // each VARIABLE=VAULT/NAME, which they allow too
   Strings paths{};         // each PATH or PATH:rw; the handler must refuse those that it does not grant
   bool names_release{};  // 0: the run has the defaults of a program that names none, and `defaults` says 0.3
+  bool inherited{};      // with `confined`: `paths` is only a limit, so the job gets the part of it that the
+                         // worker grants
 };
 
 template <>
@@ -3039,7 +3057,8 @@ struct detail::From<JobsRequest> {
             to_text_list(c.allow, c.allow_count),
             to_text_list(c.secrets, c.secrets_count),
             to_text_list(c.paths, c.paths_count),
-            static_cast<bool>(c.names_release)};
+            static_cast<bool>(c.names_release),
+            static_cast<bool>(c.inherited)};
   }
   static constexpr auto list = aspen_op_jobs_request_list;
 };
@@ -3254,6 +3273,10 @@ struct JobsScheduleOptions {
   std::string time_zone{};     // of `cron`, such as Europe/Berlin; empty: UTC
   std::string missed{};        // missed ticks fire: once (the default), skip or all
   std::string overlap{};       // a tick while the last tick's job is unfinished: allow (the default) or skip
+  Strings allow{};             // the job's permissions, as for a ticket; rights need cluster version 7
+  Strings secrets{};           // its secrets, each VARIABLE=VAULT/NAME
+  Strings paths{};             // its paths, each PATH or PATH:rw
+  bool confined{};             // the job gets only those rights, even if all three lists are empty
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<JobsScheduleOptions> = true;
@@ -3276,6 +3299,13 @@ inline aspen_jobs_schedule_options_t jobs_schedule_options(Arguments& in,
   c.time_zone = in.optional_text(options.time_zone);
   c.missed = in.optional_text(options.missed);
   c.overlap = in.optional_text(options.overlap);
+  c.allow = in.text_list(options.allow);
+  c.allow_count = options.allow.size();
+  c.secrets = in.text_list(options.secrets);
+  c.secrets_count = options.secrets.size();
+  c.paths = in.text_list(options.paths);
+  c.paths_count = options.paths.size();
+  c.confined = options.confined;
   return c;
 }
 }  // namespace detail
@@ -3316,6 +3346,10 @@ struct JobsChildOptions {
   Duration backoff{};          // delay before the first retry, which then doubles; 0: 1 s
   Duration attempt_timeout{};  // after which an attempt fails; 0: none
   Duration retention{};        // how long the finished job is kept; 0: 24 h
+  Strings allow{};             // the job's permissions, as for a ticket; rights need cluster version 7
+  Strings secrets{};           // its secrets, each VARIABLE=VAULT/NAME
+  Strings paths{};             // its paths, each PATH or PATH:rw
+  bool confined{};             // the job gets only those rights, even if all three lists are empty
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<JobsChildOptions> = true;
@@ -3332,6 +3366,13 @@ inline aspen_jobs_child_options_t jobs_child_options(Arguments& in, const JobsCh
   c.backoff_ns = options.backoff.count();
   c.attempt_timeout_ns = options.attempt_timeout.count();
   c.retention_ns = options.retention.count();
+  c.allow = in.text_list(options.allow);
+  c.allow_count = options.allow.size();
+  c.secrets = in.text_list(options.secrets);
+  c.secrets_count = options.secrets.size();
+  c.paths = in.text_list(options.paths);
+  c.paths_count = options.paths.size();
+  c.confined = options.confined;
   return c;
 }
 }  // namespace detail
@@ -3359,7 +3400,8 @@ struct JobsWorkOptions {
   Duration step_timeout{};       // of each try; 0: none
   Duration step_cancel_grace{};  // for how long any step may go on after a cancel; 0: as the defaults say
   bool confines{};               // it runs each job in a sandbox, and so also gets jobs with rights
-  Strings allow{};  // the most permissions that such a job may ask for, with kv-read for its secrets
+  Strings allow{};         // the most permissions that such a job may ask for, with kv-read for its secrets
+  bool requires_rights{};  // with `confines`: a job that has no rights fails
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<JobsWorkOptions> = true;
@@ -3391,6 +3433,7 @@ inline aspen_jobs_work_options_t jobs_work_options(Arguments& in, const JobsWork
   c.confines = options.confines;
   c.allow = in.text_list(options.allow);
   c.allow_count = options.allow.size();
+  c.requires_rights = options.requires_rights;
   return c;
 }
 }  // namespace detail
@@ -5891,6 +5934,17 @@ class JobsWorker : public detail::Handle<aspen_jobs_worker_t, aspen_jobs_worker_
     detail::check(aspen_jobs_worker_configure(handle(), token, command, priority, in.text_list(tags),
                                               tags.size(), attempts_max, backoff.count(),
                                               attempt_timeout.count(), retention.count()));
+  }
+
+  // States the rights of the child that is issued next under this number, as the options of
+  // aspen_jobs_submit do. Call it after aspen_jobs_worker_configure. It needs cluster version 7. Does not
+  // wait, and ignores a request that has ended.
+  void confine(uint64_t token, uint64_t command, const Strings& allow, const Strings& secrets,
+               const Strings& paths) const {
+    detail::Arguments in;
+    detail::check(aspen_jobs_worker_confine(handle(), token, command, in.text_list(allow), allow.size(),
+                                            in.text_list(secrets), secrets.size(), in.text_list(paths),
+                                            paths.size()));
   }
 
   // Says for how long the step that is issued next under this number may go on after the job is cancelled.

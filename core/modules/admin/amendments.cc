@@ -29,6 +29,7 @@ struct Amender {
 
   // Work has no author until the last member is upgraded.
   Result<bool> records_authors() const {
+    if (caller.ticket->heritage) ASPEN_CHECK(replica.version().require(kv::kClusterVersionDescendants));
     const Result<> supported = replica.version().require(kv::kClusterVersionTeams);
     if (!supported && supported.error().code != Code::UNSUPPORTED) return std::unexpected(supported.error());
     return supported.has_value();

@@ -97,7 +97,7 @@ rt::Task<Result<std::vector<LockClaim>>> list_lock_claims(rt::Cx& cx, const modu
                module::listed_prefixes(context.identity.membership, crypto::Permission::coordinate));
   std::vector<LockClaim> claims;
   for (const Bytes& scope : allowed) {
-    kv::RangeRequest rest{header_key(std::max({scope, prefix, after + '\0'})),
+    kv::RangeRequest rest{header_key(std::max({crypto::lowest_name(scope), prefix, after + '\0'})),
                           std::min(prefix_end(header_key(scope)), prefix_end(header_key(prefix))),
                           kLockHeadersPerRead};
     while (claims.empty() && rest.start < rest.end) {

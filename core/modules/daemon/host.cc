@@ -249,7 +249,7 @@ rt::Task<Result<>> Host::watch_owners(rt::Cx& cx, Bytes names) {
     if (row != nullptr) owner = codec::decode<Owner>(row->value, "owner").value_or(Owner{});
     observe(name, owner);
   };
-  module::Mirror owners(*services_.node.store, Span::prefix(module::Area::daemon_owner, names),
+  module::Mirror owners(*services_.node.store, Span::names(module::Area::daemon_owner, names),
                         {.on_row = on_row});
   ASPEN_CO_CHECK(co_await owners.refresh(cx));
   if (first_revision_ == 0) first_revision_ = owners.revision();

@@ -90,7 +90,7 @@ rt::Task<Result<kv::RangeReply>> next_page(rt::Cx& cx, module::SystemStore& stor
 
 rt::Task<Result<Listing>> list_prefix(rt::Cx& cx, module::SystemStore& store, Bytes prefix,
                                       std::string after) {
-  const Bytes start = std::max(prefix, after + '\0');
+  const Bytes start = std::max(crypto::lowest_name(prefix), after + '\0');
   kv::RangeRequest records{module::system_key(Area::daemon_record, start),
                            prefix_end(module::system_key(Area::daemon_record, prefix)), 2 * kPageRows};
   Listing listing;

@@ -129,8 +129,13 @@ class Attribution {
       return std::ranges::count(before->members, member.kind, &MemberSpec::kind) > 0;
     };
     const auto had_job = [&](const JobChild& job) {
-      return before->jobs && std::ranges::count(*before->jobs, job) > 0;
+      return before && before->jobs && std::ranges::count(*before->jobs, job) > 0 &&
+             before->terms_of(job.id) == spec->terms_of(job.id);
     };
+    for (const JobChild& job : spec->jobs.value_or(std::vector<JobChild>())) {
+      if (!had_job(job) && !ASPEN_MUTANT("job-child-rights-unchecked"))
+        ASPEN_CHECK(module::authorize_work(writer_, spec->terms_of(job.id).rights));
+    }
     if (!before || !std::ranges::all_of(spec->members, had_kind) ||
         (spec->jobs && !std::ranges::all_of(*spec->jobs, had_job)))
       add(authority_key(op.key));

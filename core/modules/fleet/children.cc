@@ -2,6 +2,7 @@
 //
 // A removal only marks the child. The controller shuts it down and deletes it, even if the caller has failed.
 #include "core/base/utf8.h"
+#include "core/modules/fleet/child_terms.h"
 #include "core/modules/fleet/groups.h"
 #include "core/modules/fleet/tree.h"
 
@@ -29,6 +30,15 @@ rt::Task<Result<GroupInfo>> GroupClient::add(rt::Cx& cx, std::string name, std::
     if (!group.spec.failure.empty())
       co_return fail(code::REMOTE_ERROR, "{} has given up; resume it first: {}", group_label(name),
                      group.spec.failure);
+    const std::set<uint64_t> ended = forgettable(group);
+    const bool is_full = group.spec.tree->nodes.size() + children.size() > kMembersMax;
+    const auto is_in_the_way = [&](const TreeNode& node) {
+      return ended.contains(node.key) && (is_full || std::ranges::count(children, node.id) > 0);
+    };
+    if (std::ranges::any_of(group.spec.tree->nodes, is_in_the_way)) {
+      ASPEN_CO_CHECK(co_await remove_where(cx, name, group.life, is_in_the_way));
+      continue;
+    }
     for (const TreeNode& node : group.spec.tree->nodes) {
       if (std::ranges::count(children, node.id) > 0)
         co_return fail(Code::ALREADY_EXISTS, "{} already has the child {}; remove it first",
@@ -36,8 +46,10 @@ rt::Task<Result<GroupInfo>> GroupClient::add(rt::Cx& cx, std::string name, std::
     }
     const size_t first = group.members.size();
     const uint64_t after = group.spec.tree->last_key;
+    const bool had_terms = group.spec.terms.has_value();
     ASPEN_CO_CHECK(append_children(group.spec, children, kinds, options));
     ASPEN_CO_CHECK(co_await add_members(cx, group, first, edit));
+    if (group.spec.terms && !had_terms) edit.erase(group.key() + '\0');  // as in read_tree()
     ASPEN_CO_TRY(const uint64_t written, co_await edit.commit(cx, store_));
     if (written == 0) continue;
     const uint64_t last = group.spec.tree->last_key;

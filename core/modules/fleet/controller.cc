@@ -4,10 +4,14 @@
 #include "core/base/defaults_gen.h"
 #include "core/modules/daemon/control.h"
 #include "core/modules/daemon/placement/shutdown.h"
+#include "core/modules/fleet/child_terms.h"
 #include "core/modules/fleet/relations.h"
 #include "core/rt/idle_time.h"
 
 namespace aspen::daemon {
+
+// Until then, its links and monitors and the program that added it can read its exit.
+constexpr DurationNs kEndedChildTime = 3 * kSecond;
 
 void Controller::wake() {
   dirty_ = true;
@@ -72,6 +76,7 @@ rt::Task<Result<TimeNs>> Controller::reconcile(rt::Cx& cx) {
                         std::string_view(services_.node.defaults.value(defaults::kBadRequests)) == "excuse");
 
   Edit edit = guarded(group);
+  const TimeNs forgets_at = mark_forgotten(group, cx.now());
   if (!ASPEN_MUTANT("fleet-keeps-removed-child") && drop_removed(group, edit)) {
     ASPEN_CO_TRY(const uint64_t dropped, co_await edit.commit(cx, store_));
     co_return dropped != 0 ? 0 : cx.after(kRetryDelayMax);
@@ -117,11 +122,24 @@ rt::Task<Result<TimeNs>> Controller::reconcile(rt::Cx& cx) {
   }
   if (edit.empty()) {
     const TimeNs due = supervisor_->next_due();
-    co_return std::min(co_await rebalance(cx, group), due == kNever ? kNever : due - rt::skipped_time());
+    const TimeNs balances_at = co_await rebalance(cx, group);
+    co_return std::min({balances_at, forgets_at, due == kNever ? kNever : due - rt::skipped_time()});
   }
   ASPEN_CO_TRY(const uint64_t revision, co_await edit.commit(cx, store_));
   if (revision != 0) restarts_ += restarts;
   co_return revision != 0 ? 0 : cx.after(kRetryDelayMax);
+}
+
+TimeNs Controller::mark_forgotten(Group& group, TimeNs now) {
+  const std::set<uint64_t> keys = forgettable(group);
+  std::erase_if(forgotten_at_, [&keys](const auto& one) { return !keys.contains(one.first); });
+  TimeNs next = kNever;
+  for (const uint64_t key : keys) {
+    const TimeNs at = forgotten_at_.try_emplace(key, now + kEndedChildTime).first->second;
+    if (at <= now) std::ranges::find(group.spec.tree->nodes, key, &TreeNode::key)->removing = true;
+    next = std::min(next, at);
+  }
+  return next;
 }
 
 void Controller::ask(std::string name, Stored member, DurationNs time, bool is_final) {

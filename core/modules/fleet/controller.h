@@ -37,6 +37,8 @@ class Controller {
   // Returns when to look again if nothing changes.
   rt::Task<Result<TimeNs>> reconcile(rt::Cx& cx);
   rt::Task<Result<>> campaign(rt::Cx& cx, const Group& group);
+  // Marks the children that are due to be forgotten as being removed. Returns when the next one is due.
+  TimeNs mark_forgotten(Group& group, TimeNs now);
   void ask(std::string name, Stored member, DurationNs time, bool is_final);
   void ask_job(std::string name, const Stored& member, bool is_final);
   rt::Task<Result<>> start_member(rt::Cx& cx, const Group& group, size_t index, Edit& edit);
@@ -53,6 +55,7 @@ class Controller {
   uint64_t term_ = 0;  // the revision of the controller row while this node holds it
   std::optional<Supervisor> supervisor_;
   std::pair<uint64_t, uint64_t> built_for_;  // the term and the spec's revision
+  std::map<uint64_t, TimeNs> forgotten_at_;  // by key
   TimeNs rebalance_at_ = 0;
   rt::Backoff rebalance_backoff_{kRestartDelayMin, kRestartDelayMax};
   bool dirty_ = false;

@@ -17,6 +17,7 @@ std::optional<module::AuditEvent> group_removal(const kv::Op& change) {
 // An earlier leader could not tell whose members a tree's daemons are.
 uint32_t group_version(const kv::Op& put) {
   const Result<GroupSpec> spec = codec::decode<GroupSpec>(put.value, "daemon group");
+  if (spec && spec->terms) return kv::kClusterVersionDescendants;
   if (spec && spec->jobs) return module::kClusterVersionOwners;
   return spec && spec->tree ? kv::kClusterVersionTeams : 0;
 }

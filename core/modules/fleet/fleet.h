@@ -32,6 +32,7 @@ struct SupervisorOptions {
   std::vector<std::string> where = {};     // one per child
   std::vector<std::string> settings = {};  // one per child: KEY=VALUE, separated by spaces
   std::vector<Bytes> payloads = {};        // one per child; those of jobs count
+  std::vector<std::string> rights = {};    // one per child: empty, or a job's rights as JSON
 };
 
 // As in SupervisorOptions.
@@ -42,6 +43,7 @@ struct ChildOptions {
   std::vector<std::string> settings = {};
   uint64_t life = 0;  // of the supervisor
   std::vector<Bytes> payloads = {};
+  std::vector<std::string> rights = {};
 };
 
 struct GroupOptions {

@@ -19,6 +19,19 @@ const JobChild* GroupSpec::job_of(size_t member) const {
   return found != jobs->end() ? &*found : nullptr;
 }
 
+ChildTerms GroupSpec::terms_of(const std::string& id) const {
+  if (!terms) return {id};
+  const auto found = std::ranges::find(*terms, id, &ChildTerms::id);
+  return found != terms->end() ? *found : ChildTerms{id};
+}
+
+void GroupSpec::set_terms(ChildTerms child) {
+  if (!jobs) jobs.emplace();
+  if (!terms) terms.emplace();
+  std::erase_if(*terms, [&child](const ChildTerms& other) { return other.id == child.id; });
+  terms->push_back(std::move(child));
+}
+
 Result<> GroupSpec::check_jobs(const crypto::Membership& ticket) const {
   for (size_t i = 0; i < members.size(); ++i) {
     if (job_of(i) != nullptr) ASPEN_CHECK(ticket.require(crypto::Permission::job, members[i].kind));

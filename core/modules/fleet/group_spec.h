@@ -2,6 +2,7 @@
 #pragma once
 
 #include "core/actor/supervision.h"
+#include "core/module/job_rights.h"
 #include "core/modules/daemon/placement/edit.h"
 #include "core/modules/daemon/placement/placement.h"
 #include "core/modules/fleet/job_records.h"
@@ -84,6 +85,24 @@ struct JobChild {
   }
 };
 
+// Further settings of a child, if it has any. They come from the program that added it.
+struct ChildTerms {
+  std::string id;                             // as MemberSpec::id
+  bool counts_losses = false;                 // the loss of its job's worker counts as a restart
+  bool is_forgotten = false;                  // once it has ended for good
+  std::optional<module::Rights> rights = {};  // of its jobs
+  bool inherits = false;                      // those are not stated
+
+  bool operator==(const ChildTerms&) const = default;
+  static void fields(auto& self, auto& field) {
+    field("id", self.id, kPolicyName);
+    field("counts_losses", self.counts_losses);
+    field("is_forgotten", self.is_forgotten);
+    field("rights", self.rights);
+    field("inherits", self.inherits);
+  }
+};
+
 struct GroupSpec {
   static constexpr uint64_t kKind = 22;
   GroupKind type = GroupKind::supervisor;
@@ -91,10 +110,14 @@ struct GroupSpec {
   bool is_volatile = false;
   uint32_t standbys = 0;
   std::vector<MemberSpec> members = {};
-  std::string failure = {};                       // why the supervisor gave up
-  codec::Added<Tree> tree = {};                   // from cluster version 4
-  codec::Added<std::vector<JobChild>> jobs = {};  // from cluster version 6
+  std::string failure = {};                          // why the supervisor gave up
+  codec::Added<Tree> tree = {};                      // from cluster version 4
+  codec::Added<std::vector<JobChild>> jobs = {};     // from cluster version 6
+  codec::Added<std::vector<ChildTerms>> terms = {};  // from cluster version 7
 
+  ChildTerms terms_of(const std::string& id) const;
+  // Requires: it has a tree.
+  void set_terms(ChildTerms child);
   // Null if that member is a daemon.
   const JobChild* job_of(size_t member) const;
   // PERMISSION_DENIED unless that ticket may submit each of its jobs.
@@ -112,6 +135,7 @@ struct GroupSpec {
     field("failure", self.failure, kReasonField);
     field("tree", self.tree);
     field("jobs", self.jobs, {.count = kMembersMax});
+    field("terms", self.terms, {.count = kMembersMax});
   }
 };
 

@@ -6,6 +6,7 @@
 #include "core/modules/daemon/sender.h"
 #include "core/modules/daemon/snapshots.h"
 #include "core/modules/daemon/trouble.h"
+#include "core/modules/fleet/child_terms.h"
 #include "core/modules/fleet/relations.h"
 
 namespace aspen::daemon {
@@ -80,6 +81,7 @@ GroupInfo GroupClient::describe(const Group& group) const {
 
 rt::Task<Result<>> GroupClient::add_members(rt::Cx& cx, Group& group, size_t first, Edit& edit) {
   ASPEN_CO_CHECK(group.check());
+  ASPEN_CO_CHECK(co_await add_terms(cx, services_.node, group, first));
   ASPEN_CO_CHECK(co_await services_.mesh.sync(cx));
   ASPEN_CO_CHECK(co_await read_members(cx, store_, group));
   for (size_t i = first; i < group.members.size(); ++i) {
@@ -250,7 +252,7 @@ rt::Task<Result<std::vector<Group>>> GroupClient::list(rt::Cx& cx, std::string a
   ASPEN_CO_TRY(const std::vector<Bytes> prefixes, listable_prefixes(services_.node.identity.membership));
   std::vector<Group> groups;
   for (const Bytes& prefix : prefixes) {
-    const Span span = Span::prefix(module::Area::daemon_group, prefix);
+    const Span span = Span::names(module::Area::daemon_group, prefix);
     kv::RangeRequest range{std::max(span.start, Group{after}.key() + '\0'), span.end, kPageRows};
     while (groups.empty() && range.start < range.end) {
       ASPEN_CO_TRY(const kv::RangeReply page, co_await store_.range(cx, range));

@@ -1,6 +1,8 @@
 #include "core/modules/fleet/scoped.h"
 
+#include "core/kv/limits.h"
 #include "core/module/scope_work.h"
+#include "core/module/steps/step.h"
 #include "core/modules/daemon/placement/shutdown.h"
 #include "core/modules/fleet/groups.h"
 
@@ -63,17 +65,16 @@ bool Scoped::has_deed() const {
   return is_group || module::is_inner_scope(path());
 }
 
-void Scoped::claim(Edit& edit, kv::LeaseId lease) const {
-  edit.put(mark_key(), {}, lease);
+void Scoped::claim(Edit& edit, kv::LeaseId lease, DurationNs time_left) const {
+  edit.put(mark_key(), time_left != 0 ? coord::sortable(static_cast<uint64_t>(time_left)) : Bytes(), lease);
   if (has_deed()) edit.put(deed_key(), {});
 }
 
 // A leader of an earlier release refuses the read, and has no such rows.
-rt::Task<Result<>> await_inner_work(rt::Cx& cx, module::SystemStore& store, std::string path) {
-  const module::Span below = module::work_below(path);
+rt::Task<Result<>> await_work(rt::Cx& cx, module::SystemStore& store, module::Span rows) {
   const TimeNs until = cx.after(module::kInnerTime);
   for (rt::Backoff backoff = kRetries; cx.now() < until && !ASPEN_MUTANT("scope-daemon-ends-before-inner");) {
-    const Result<kv::RangeReply> work = co_await store.range(cx, {below.start, below.end, 1});
+    const Result<kv::RangeReply> work = co_await store.range(cx, {rows.start, rows.end, 1});
     if (work ? work->entries.empty() : work.error().code == Code::PERMISSION_DENIED) break;
     ASPEN_CO_CHECK(co_await cx.sleep(backoff.next()));
   }
@@ -93,25 +94,43 @@ void ScopeReaper::on_record(const std::string& name, const Stored& stored) {
   if (std::string tag = scope_tag_of(stored); !tag.empty()) check({name, tags_[name] = std::move(tag)});
 }
 
-bool ScopeReaper::on_group_row(const Bytes& rest, bool exists) {
+bool ScopeReaper::on_group_row(const Bytes& rest, const kv::Record* row) {
   const Bytes key = module::system_key(module::Area::daemon_group, rest);
   if (const std::optional<Scoped> owned = Scoped::of_deed(key)) {
     deeds_.erase(*owned);
-    if (exists) check(*deeds_.insert(*owned).first);
+    if (row != nullptr) check(*deeds_.insert(*owned).first);
     return true;
   }
   const size_t end = rest.find('\0');
   if (end == Bytes::npos || !BytesView(rest).substr(end).starts_with(kScopeMark)) return false;
   marks_.erase(key);
-  if (exists) marks_.insert(key);
-  for (const bool is_group : {false, true})
-    check({rest.substr(0, end), rest.substr(end + kScopeMark.size()), is_group});
+  const auto check_both = [this, name = rest.substr(0, end), tag = rest.substr(end + kScopeMark.size())] {
+    for (const bool is_group : {false, true}) check({name, tag, is_group});
+  };
+  Mark* const mark = row != nullptr ? &marks_[key] : nullptr;
+  if (mark != nullptr && !row->value.empty() && !ASPEN_MUTANT("scope-daemon-deadline-needs-owner")) {
+    rt::Executor& executor = services_.node.executor;
+    const uint64_t left = std::min<uint64_t>(coord::from_sortable(row->value), limits::kLeaseTtlMax);
+    mark->deadline
+        .emplace(executor,
+                 [mark, check_both] {
+                   mark->is_overdue = true;
+                   check_both();
+                 })
+        .arm(executor.now() + static_cast<DurationNs>(left));
+  }
+  check_both();
   return true;
+}
+
+bool ScopeReaper::is_overdue(const Scoped& owned) const {
+  const auto mark = marks_.find(owned.mark_key());
+  return mark != marks_.end() && mark->second.is_overdue;
 }
 
 bool ScopeReaper::lacks_mark(const Scoped& owned) const {
   const bool is_tagged = !owned.is_group && tags_.contains(owned.name) && tags_.at(owned.name) == owned.tag;
-  return (is_tagged || deeds_.contains(owned)) && !marks_.contains(owned.mark_key());
+  return (is_tagged || deeds_.contains(owned)) && (!marks_.contains(owned.mark_key()) || is_overdue(owned));
 }
 
 void ScopeReaper::check(const Scoped& owned) {
@@ -122,8 +141,10 @@ void ScopeReaper::check(const Scoped& owned) {
     module::SystemStore& store = *services_.node.store;
     while (lacks_mark(owned)) {
       const Result<kv::GetReply> mark = co_await store.get(cx, {owned.mark_key()});
-      if (mark && !mark->record) {
-        ASPEN_CO_CHECK(co_await await_inner_work(cx, store, std::string(owned.path())));
+      if (mark && (!mark->record || is_overdue(owned))) {
+        ASPEN_CO_CHECK(co_await await_work(cx, store, module::work_below(owned.path())));
+        if (!ASPEN_MUTANT("scope-daemon-ends-before-jobs"))
+          ASPEN_CO_CHECK(co_await await_work(cx, store, module::jobs_in(owned.path())));
         std::ignore = co_await end_scoped(cx, services_, owned);
       }
       ASPEN_CO_CHECK(co_await cx.sleep(kRecheckPeriod));

@@ -29,14 +29,14 @@ struct Scoped {
   Bytes mark_key() const;
   Bytes deed_key() const;
   bool has_deed() const;
-  // Adds its mark and its deed.
-  void claim(Edit& edit, kv::LeaseId lease) const;
+  // Adds its mark and its deed. Unless `time_left` is 0, the mark counts only for so long.
+  void claim(Edit& edit, kv::LeaseId lease, DurationNs time_left) const;
 
   auto operator<=>(const Scoped&) const = default;
 };
 
-// Until the scopes inside that one have no work left, for module::kInnerTime at most.
-rt::Task<Result<>> await_inner_work(rt::Cx& cx, module::SystemStore& store, std::string path);
+// Until that part of module::kScopeWorkArea is empty, for module::kInnerTime at most.
+rt::Task<Result<>> await_work(rt::Cx& cx, module::SystemStore& store, module::Span rows);
 // Shuts it down and deletes it, unless its name has passed to another.
 rt::Task<Result<>> end_scoped(rt::Cx& cx, Services& services, Scoped owned);
 
@@ -47,16 +47,22 @@ class ScopeReaper {
 
   void on_record(const std::string& name, const Stored& stored);
   // False if the row of Area::daemon_group is neither a mark nor a deed.
-  bool on_group_row(const Bytes& rest, bool exists);
+  bool on_group_row(const Bytes& rest, const kv::Record* row);
 
  private:
+  struct Mark {
+    std::optional<rt::Timer> deadline;  // from when this host saw it, so it is never early
+    bool is_overdue = false;
+  };
+
+  bool is_overdue(const Scoped& owned) const;
   bool lacks_mark(const Scoped& owned) const;
   void check(const Scoped& owned);
 
   Services& services_;
   std::map<std::string, std::string> tags_;  // by daemon
   std::set<Scoped> deeds_;
-  std::set<Bytes> marks_;
+  std::map<Bytes, Mark> marks_;
   std::set<Scoped> checking_;
 };
 

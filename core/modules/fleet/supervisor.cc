@@ -225,12 +225,15 @@ bool Supervisor::compare_nested(const Group& group, const Layout& layout, const 
   return true;
 }
 
-// The loss of a host, and a restart that an earlier supervisor began, are not the child's fault.
+// The loss of a host, and a restart that an earlier supervisor began, are not the child's fault. A job may
+// have killed its worker.
 void Supervisor::exited(const Group& group, const Slot& slot) {
   const size_t index = slot.members[0];
   const Exit exit = latest_exit(group, index);
   const bool supervises = group.spec.type == GroupKind::supervisor;
-  const bool at_fault = exit.kind != ExitKind::lost && exit.kind != ExitKind::shutdown;
+  const bool counts_losses =
+      group.spec.terms_of(slot.node.id).counts_losses && !ASPEN_MUTANT("job-child-kills-workers-for-ever");
+  const bool at_fault = (exit.kind != ExitKind::lost || counts_losses) && exit.kind != ExitKind::shutdown;
   Child& child = children_.at(slot.node.key);
   if (child.expect == Expect::up && exit.kind != ExitKind::shutdown && should_restart(group, index))
     renew_with(slot.node.key);

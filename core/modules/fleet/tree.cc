@@ -5,6 +5,7 @@
 
 #include "core/base/mutant.h"
 #include "core/base/utf8.h"
+#include "core/modules/fleet/child_terms.h"
 
 namespace aspen::daemon {
 namespace {
@@ -181,8 +182,9 @@ Result<GroupSpec> supervisor_spec(const std::vector<std::string>& children,
   GroupSpec spec{.is_volatile = given.is_volatile};
   ASPEN_TRY(spec.options, supervision_of(given));
   spec.tree.emplace().spread = given.spread;
-  ASPEN_CHECK(append_children(spec, children, kinds,
-                              {given.restarts, given.tags, given.where, given.settings, 0, given.payloads}));
+  ASPEN_CHECK(append_children(
+      spec, children, kinds,
+      {given.restarts, given.tags, given.where, given.settings, 0, given.payloads, given.rights}));
   if (spec.jobs && ASPEN_MUTANT("job-siblings-spared")) spec.options.strategy = actor::Strategy::one_for_one;
   if (!spec.jobs && std::ranges::none_of(spec.tree->nodes, [](const TreeNode& node) {
         return node.nested || node.shutdown != 0;
@@ -202,15 +204,15 @@ Result<> append_children(GroupSpec& spec, const std::vector<std::string>& childr
                          const std::vector<std::string>& kinds, ChildOptions given) {
   bool complete = kinds.size() == children.size();
   for (std::vector<std::string>* list :
-       {&given.restarts, &given.tags, &given.where, &given.settings, &given.payloads}) {
+       {&given.restarts, &given.tags, &given.where, &given.settings, &given.payloads, &given.rights}) {
     if (list->empty()) list->resize(children.size());
     complete = complete && list->size() == children.size();
   }
   if (!complete)
-    return fail(
-        Code::INVALID_ARGUMENT,
-        "kinds, restarts, tags, where, settings and payloads need one entry for each of the {} children",
-        children.size());
+    return fail(Code::INVALID_ARGUMENT,
+                "kinds, restarts, tags, where, settings, payloads and rights need one entry for each of the "
+                "{} children",
+                children.size());
   Tree& tree = *spec.tree;
   for (size_t i = 0; i < children.size(); ++i) {
     TreeNode node{.key = ++tree.last_key, .id = children[i]};
@@ -221,6 +223,7 @@ Result<> append_children(GroupSpec& spec, const std::vector<std::string>& childr
       ASPEN_CHECK(append_job(spec, *std::move(job), given.where[i]));
       if (given.restarts[i].empty()) given.restarts[i] = "transient";
     }
+    if (!given.rights[i].empty()) ASPEN_CHECK(state_rights(spec, node.id, given.rights[i]));
     // Of the supervisors whose names lead its own, the innermost is the latest.
     for (size_t j = 0; j < std::min(tree.nodes.size(), kMembersMax); ++j) {
       const TreeNode& other = tree.nodes[j];
@@ -267,6 +270,8 @@ bool drop_removed(const Group& group, Edit& edit) {
     if (!drops) kept.members.push_back(group.spec.members[index]);
     if (drops && kept.jobs)
       std::erase_if(*kept.jobs, [&slot](const JobChild& job) { return job.id == slot.node.id; });
+    if (drops && kept.terms)
+      std::erase_if(*kept.terms, [&slot](const ChildTerms& terms) { return terms.id == slot.node.id; });
     if (drops && group.has(index)) edit.remove(slot.name, group.members[index]);
   }
   if (!dropped.empty()) edit.put(group.key(), codec::encode(kept));

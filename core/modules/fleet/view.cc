@@ -39,7 +39,7 @@ void View::keep_jobs() {
 
 void View::start() {
   const auto mirror = [this](module::Area area, BytesView prefix, auto on_row) {
-    mirrors_.emplace_back(*services_.node.store, Span::prefix(area, prefix),
+    mirrors_.emplace_back(*services_.node.store, Span::names(area, prefix),
                           module::MirrorOptions{.on_row = on_row});
   };
   mirror(module::Area::placement, {}, [this](const Bytes& key, const kv::Record* row) {
@@ -104,7 +104,7 @@ void View::on_record(const std::string& name, const kv::Record* row) {
 }
 
 void View::on_group(const Bytes& key, const kv::Record* row) {
-  if (reaper_.on_group_row(key, row != nullptr)) return;
+  if (reaper_.on_group_row(key, row)) return;
   const std::string name = key.substr(0, key.find('\0'));
   if (controllers_.contains(name)) return controllers_.at(name).wake();
   if (row == nullptr) return;

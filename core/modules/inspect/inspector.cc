@@ -18,7 +18,7 @@ namespace {
 
 bool may_inspect(const crypto::Membership& reader, const crypto::Membership& node) {
   return reader.allows(crypto::Permission::admin, "") ||
-         std::ranges::count(revocation::author_of(node).tickets, revocation::ticket_of(reader)) > 0 ||
+         std::ranges::count(revocation::chain_ids(node), revocation::ticket_of(reader)) > 0 ||
          ASPEN_MUTANT("inspect-answers-any-team");
 }
 

@@ -250,8 +250,9 @@ TEST_F(BoardTest, KeepsTheFailuresOfTheLastAttemptsUntilAPurge) {
   EXPECT_FALSE(failure(1, 1));
   for (uint32_t attempt = 1; attempt <= kFailuresMax + 1; ++attempt)
     run(Finish{worker, take(worker).receipt, Ending::failure, {"trace"}, "boom"});
-  take(worker);
+  const Receipt overdue = take(worker).receipt;
   cluster_.advance(kSecond);
+  run(Finish{worker, overdue, Ending::release});
   EXPECT_EQ(job_rows(), 5 + kFailuresMax);
   EXPECT_EQ(failure(1, 3).value().trace, "trace");
   EXPECT_EQ(failure(1, kFailuresMax + 2).value().error, "it timed out after 1 s");
@@ -282,9 +283,9 @@ TEST_F(BoardTest, OnlyAWorkerWithALabelGetsHeaders) {
     const Step step = make_step("k", Batch{{Take{open(std::move(tags)), 1}}});
     return codec::decode<Reply>(cluster_.run(step).value().data, "reply").value();
   };
-  EXPECT_FALSE(take_reply({"gpu"}).headers);
+  EXPECT_FALSE(take_reply({"gpu"}).details.headers);
   Reply reply = take_reply({" shop.py", "gpu"});
-  attach_details(reply.headers, reply.terms, reply.rights, reply.outcomes.at(0).deliveries);
+  reply.details.attach(reply.outcomes.at(0).deliveries);
   EXPECT_EQ(reply.outcomes.at(0).deliveries.at(0).headers, *both.headers);
   both.headers->push_back({"tenant", "twice"});
   EXPECT_THAT(refusal(both), HasSubstr("given twice"));

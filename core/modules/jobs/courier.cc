@@ -117,8 +117,7 @@ rt::Task<Result<board::Reply>> Courier::exchange(rt::Cx& cx, board::Batch batch)
   ASPEN_CO_TRY(board::Reply reply, codec::decode<board::Reply>(bytes, "job reply"));
   if (reply.outcomes.size() != count)
     co_return fail(Code::PROTOCOL, "the job reply does not match the request");
-  for (board::Outcome& outcome : reply.outcomes)
-    board::attach_details(reply.headers, reply.terms, reply.rights, outcome.deliveries);
+  for (board::Outcome& outcome : reply.outcomes) reply.details.attach(outcome.deliveries);
   co_return reply;
 }
 

@@ -72,6 +72,8 @@ using RunSteps = coord::Since<5, board::Advance, board::Accuse>;
 using SettingSteps = coord::Since<kv::kClusterVersionKeptWork, board::Configure, board::SetSerialSchedule>;
 using EndingSteps = coord::Since<kv::kClusterVersionRunEndings, board::Terminate>;
 using OwnerSteps = coord::Since<module::kClusterVersionOwners, board::Stop, board::OwnInScope>;
+using DescendantSteps =
+    coord::Since<kv::kClusterVersionDescendants, board::SetScheduleWithRights, board::OwnUntil>;
 
 std::optional<Bytes> outline_job(BytesView key, BytesView value) {
   if (!key.starts_with(board::row_key(kind_in(key), board::Table::job))) return std::nullopt;
@@ -104,7 +106,7 @@ constexpr coord::StepKind kSteps[] = {
     {.kind = coord::Kind::job_board,
      .rules = coord::kJobBoardRules,
      .versions = coord::versions<board::Request, ReleasedSteps, WorkflowSteps, ManagementSteps, RunSteps,
-                                 SettingSteps, EndingSteps, OwnerSteps>,
+                                 SettingSteps, EndingSteps, OwnerSteps, DescendantSteps>,
      .can_linger = coord::is_idle_worker_step,
      .authorize = coord::authorize_dependencies,
      .with_author = coord::job_step_with_author},
@@ -167,10 +169,22 @@ std::optional<module::AuditEvent> audit_hook(const kv::Op& change) {
                             : " for the prefix " + aspen::quoted(hook->prefix, board::kLabelBytesMax))};
 }
 
+Result<> authorize_hook(const crypto::Membership& who, BytesView value) {
+  const HookRow hook = codec::decode<HookRow>(value, "hook").value_or(HookRow());
+  return module::authorize_work(who, hook.rights);
+}
+
+uint32_t hook_version(const kv::Op& put) {
+  const Result<HookRow> hook = codec::decode<HookRow>(put.value, "hook");
+  return hook && hook->rights ? kv::kClusterVersionDescendants : 0;
+}
+
 constexpr module::AreaRule kHooksAreas[] = {
     {.area = module::Area::job_hook,
      .read = module::kOnlyAdmin,
      .write = module::kOnlyAdmin,
+     .authorize_value = authorize_hook,
+     .version_of = hook_version,
      .audit = audit_hook,
      .authored = true},
 };

@@ -13,6 +13,7 @@ constexpr DurationNs kHookPeriod = 400 * kMillisecond;
 // An idle hook's cursor follows at this distance, so that compaction does not overtake it.
 constexpr uint64_t kCursorLagMax = 1000;
 constexpr size_t kEventBytesMax = 32U << 10;  // as JSON
+constexpr size_t kRightsJobBytes = 2048;      // stands for the further rows of a job with rights
 
 // "key" for text, and "key_hex" for other bytes.
 std::string key_member(BytesView key) {
@@ -91,6 +92,7 @@ class Hook {
                                                   event.kind == kv::Event::Kind::put ? "put" : "delete",
                                                   key_member(event.key), changes.revision))
                         .size();
+          if (row_.rights) bytes_ += kRightsJobBytes + row_.rights->bytes();
           if (payloads_.size() == board::kBatchJobsMax || bytes_ + kEventBytesMax > board::kPayloadBytesMax)
             ASPEN_CO_CHECK(co_await commit(cx));
         }
@@ -103,6 +105,13 @@ class Hook {
     }
   }
 
+  rt::Task<Result<module::Author>> read_author(rt::Cx& cx) {
+    ASPEN_CO_TRY(const kv::GetReply got, co_await store_.get(cx, {module::author_key(key_)}));
+    if (!got.record) co_return module::Author();
+    ASPEN_CO_TRY(const module::Author author, codec::decode<module::AuthorRow>(got.record->value, "author"));
+    co_return author;
+  }
+
   rt::Task<Result<>> commit(rt::Cx& cx) {
     ASPEN_CO_TRY(const bool stopped, host_.is_stopped(key_));
     if (stopped) co_return fail(Code::UNAVAILABLE, "the hook's author is revoked");
@@ -111,7 +120,12 @@ class Hook {
     kv::Transaction transaction{{kv::mod_revision_is(key_, version_), kv::key_present(key_)},
                                 {{.key = key_, .value = codec::encode(row_)}}};
     if (count > 0) {
-      board::Batch batch{{board::Submit{std::exchange(payloads_, {}), true, row_.policy}}, true};
+      board::Submit submit{std::exchange(payloads_, {}), true, row_.policy};
+      if (row_.rights && !ASPEN_MUTANT("job-hook-drops-rights")) {
+        submit.set_rights(*row_.rights);
+        ASPEN_CO_TRY(submit.submitter.emplace(), co_await read_author(cx));
+      }
+      board::Batch batch{{std::move(submit)}, true};
       transaction.then.push_back(coord::to_op(board::make_step(kind_in(key_), std::move(batch))));
       if (ASPEN_MUTANT("job-hook-keeps-cursor")) transaction.then.erase(transaction.then.begin());
     }

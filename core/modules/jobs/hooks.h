@@ -22,6 +22,7 @@ struct HookRow {
   uint64_t revision = 0;  // the first whose changes may lack jobs
   uint64_t done = 0;      // of that revision's changes
   std::set<NodeId> known_members = {};
+  codec::Added<board::Rights> rights = {};  // of its jobs, as in a Submit
 
   static void fields(auto& self, auto& field) {
     field("prefix", self.prefix, {.max = limits::kKeyBytesMax});
@@ -30,6 +31,7 @@ struct HookRow {
     field("revision", self.revision);
     field("done", self.done);
     field("known_members", self.known_members, {.count = limits::kMembersMax});
+    field("rights", self.rights);
   }
 };
 

@@ -137,6 +137,14 @@ rt::Task<Result<Info>> Jobs::info(rt::Cx& cx, std::string id) {
       ASPEN_CO_TRY(board::InputRow input, codec::decode<board::InputRow>(row.record->value, "job input"));
       info.headers = std::move(input.headers);
     }
+    ASPEN_CO_TRY(const kv::GetReply given, co_await context_.store->get(cx, {key(board::Table::rights)}));
+    if (given.record) {
+      ASPEN_CO_TRY(board::RightsRow own, codec::decode<board::RightsRow>(given.record->value, "job rights"));
+      info.rights = board::asks_for_rights(job.policy) ? "stated" : "inherited";
+      info.allow = std::move(own.rights.allow);
+      info.secrets = std::move(own.rights.secrets);
+      info.paths = std::move(own.rights.paths);
+    }
   }
   if (job.payload_bytes == 0) co_return info;
   ASPEN_CO_TRY(kv::GetReply payload, co_await context_.store->get(cx, {key(board::Table::payload)}));

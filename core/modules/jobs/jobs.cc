@@ -56,22 +56,15 @@ Result<> add_headers(board::Operation& operation, const SubmitOptions& options) 
 // Requires: `operation` is a Submit that is within its limits.
 Result<> add_rights(board::Operation& operation, const SubmitOptions& options,
                     const module::Context& context) {
-  if (!options.confined && options.allow.empty() && options.secrets.empty() && options.paths.empty())
-    return {};
   auto& submit = std::get<board::Submit>(operation);
-  const board::Rights& rights = submit.rights.emplace(options.allow, options.secrets, options.paths);
-  // The leader checks this too, but its refusal would fail the other operations of the same batch.
-  ASPEN_CHECK(board::require_rights(context.identity.membership, rights,
-                                    context.named != nullptr ? context.named->name : "", "submitter's"));
-  if (submit.policy.tags.size() >= board::kTagsMax)
-    return fail(Code::LIMIT_EXCEEDED, "a job with rights has at most {} tags", board::kTagsMax - 1);
-  submit.policy.tags.emplace(board::kRightsTag);
-  if (!submit.headers) submit.headers.emplace();
-  submit.address.emplace();
+  ASPEN_TRY(std::optional<board::Rights> rights,
+            choose_rights(stated_rights(options), submit.policy, context));
+  if (!rights) return {};
+  submit.set_rights(*std::move(rights));
   if (board::Weight().add(operation)) return {};
   return fail(Code::LIMIT_EXCEEDED,
               "{} jobs with {} bytes of rights each are too many for one call; split it",
-              submit.payloads.size(), rights.bytes());
+              submit.payloads.size(), submit.rights->bytes());
 }
 
 }  // namespace
@@ -319,6 +312,8 @@ rt::Task<Result<uint64_t>> Jobs::work(rt::Cx& cx, std::string kind, WorkerOption
   ASPEN_CO_CHECK(crypto::parse_allow(options.allow));
   if (options.confines && options.workflow)
     co_return aspen::fail(Code::INVALID_ARGUMENT, "a workflow cannot be confined; leave out `confines`");
+  if (options.requires_rights && !options.confines)
+    co_return aspen::fail(Code::INVALID_ARGUMENT, "only a worker that `confines` can require rights");
   if (options.strict && options.lenient)
     co_return aspen::fail(Code::INVALID_ARGUMENT, "the worker is both strict and lenient; set one of them");
   if (options.concurrency > board::kBatchJobsMax)

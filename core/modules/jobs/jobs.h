@@ -96,6 +96,8 @@ class Jobs final : public module::Module, public module::Belongings, public modu
   void configure(uint64_t worker, uint64_t token, uint64_t command, int64_t priority,
                  std::vector<std::string> tags, uint32_t attempts_max, DurationNs backoff,
                  DurationNs attempt_timeout, DurationNs retention);
+  void confine(uint64_t worker, uint64_t token, uint64_t command, std::vector<std::string> allow,
+               std::vector<std::string> secrets, std::vector<std::string> paths);
   void set_cancel_grace(uint64_t worker, uint64_t token, uint64_t command, DurationNs grace);
   void change(uint64_t worker, uint64_t token, uint64_t command, Change change, std::string reason);
   void complete(uint64_t worker, uint64_t token, uint64_t command, uint32_t number, TryEnd end, Bytes data,

@@ -13,14 +13,14 @@ Result<board::JobRow> owned_row(const kv::GetReply& got) {
 
 }  // namespace
 
-module::Ordered<board::Outcome> submit_owned(coord::Hold& owner, const board::OwnInScope* scope,
+module::Ordered<board::Outcome> submit_owned(coord::Hold& owner, const board::Request* scope,
                                              std::string kind, board::Operation submit) {
   return [&owner, scope, kind = std::move(kind),
           submit = std::move(submit)](rt::Cx& cx) mutable -> rt::Task<Result<board::Outcome>> {
     board::Batch batch{.atomic = true};
     batch.operations.push_back(std::move(submit));
     std::vector<coord::Step> steps;
-    steps.push_back(scope != nullptr ? board::make_step(kind, *scope) : board::make_step(kind, board::Own{}));
+    steps.push_back(board::make_step(kind, *scope));
     steps.push_back(board::make_step(kind, std::move(batch)));
     ASPEN_CO_TRY(const Bytes bytes, co_await owner.acquire(cx, std::move(steps)));
     ASPEN_CO_TRY(board::Reply reply, codec::decode<board::Reply>(bytes, "job reply"));
@@ -33,7 +33,9 @@ module::Ordered<board::Outcome> submit_owned(coord::Hold& owner, const board::Ow
 rt::Task<Result<bool>> OwnedJob::has_ended(rt::Cx& cx, module::SystemStore& store) const {
   ASPEN_CO_TRY(const kv::GetReply got, co_await store.get(cx, {key()}));
   ASPEN_CO_TRY(const board::JobRow job, owned_row(got));
-  co_return job.ended();
+  if (!job.ended()) co_return false;
+  ASPEN_CO_TRY(const kv::GetReply held, co_await store.get(cx, {board::holds_key(job_)}));
+  co_return !held.record;
 }
 
 rt::Task<Result<>> OwnedJob::cancel(rt::Cx& cx, module::SystemStore& store) {
@@ -54,13 +56,18 @@ rt::Task<Result<>> OwnedJob::wait(rt::Cx& cx, module::SystemStore& store) const 
     ASPEN_CO_TRY(board::JobRow job, owned_row(got));
     revision = got.revision;
     if (!job.ended()) continue;
+    ASPEN_CO_TRY(kv::GetReply held, co_await store.get(cx, {board::holds_key(job_)}));
+    while (held.record) {
+      ASPEN_CO_TRY(held, co_await store.wait(cx, board::holds_key(job_), held.revision));
+    }
     const bool was_running = token_ != 0 || job.attempt != attempt_;
     if (job.status != board::Status::cancelled || !was_running) co_return Result<>();
     co_return co_await wait_for_handler(cx, store, std::move(job));
   }
 }
 
-// A cancelled job ends at once. Its worker lists the attempt's token until the handler has returned.
+// Before cluster version 7 a job has no holds. Its worker lists the attempt's token until the handler has
+// returned.
 rt::Task<Result<>> OwnedJob::wait_for_handler(rt::Cx& cx, module::SystemStore& store,
                                               board::JobRow job) const {
   const Bytes claim_key = coord::claim_key(job.worker, board::object_name(job_.kind));

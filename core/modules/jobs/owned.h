@@ -10,8 +10,8 @@
 namespace aspen::jobs {
 
 // Requires: `submit` is a Submit of one job, and `owner` is unused. It outlives the call, as does `scope`,
-// which is null below cluster version 6.
-module::Ordered<board::Outcome> submit_owned(coord::Hold& owner, const board::OwnInScope* scope,
+// which is an Own, an OwnInScope or an OwnUntil.
+module::Ordered<board::Outcome> submit_owned(coord::Hold& owner, const board::Request* scope,
                                              std::string kind, board::Operation submit);
 
 class OwnedJob {
@@ -24,7 +24,8 @@ class OwnedJob {
   rt::Task<Result<bool>> has_ended(rt::Cx& cx, module::SystemStore& store) const;
   // Does not wait for the cancellation. May be repeated.
   rt::Task<Result<>> cancel(rt::Cx& cx, module::SystemStore& store);
-  // Until the job has ended, and its handler has returned or its worker is gone. Requires: cancel().
+  // Until the job and its descendants have ended, and their handlers have returned or lost their workers.
+  // Requires: cancel().
   rt::Task<Result<>> wait(rt::Cx& cx, module::SystemStore& store) const;
 
  private:

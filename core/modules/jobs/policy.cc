@@ -55,4 +55,25 @@ Result<board::Policy> check_policy(const HookOptions& options, Defaults release)
   return policy;
 }
 
+Result<> require_confinement(board::Policy& policy) {
+  if (policy.tags.size() >= board::kTagsMax)
+    return fail(Code::LIMIT_EXCEEDED, "a job with rights has at most {} tags", board::kTagsMax - 1);
+  policy.tags.emplace(board::kRightsTag);
+  return {};
+}
+
+Result<std::optional<board::Rights>> choose_rights(std::optional<board::Rights> stated, board::Policy& policy,
+                                                   const module::Context& context) {
+  const crypto::Membership& own = context.identity.membership;
+  if (!stated) return module::inherited_rights(own);
+  // The leader checks this too, but its refusal would fail the other operations of the same batch.
+  ASPEN_CHECK(module::require_rights(own, *stated, store_name(context), "submitter's"));
+  ASPEN_CHECK(require_confinement(policy));
+  return stated;
+}
+
+std::string store_name(const module::Context& context) {
+  return context.named != nullptr ? context.named->name : "";
+}
+
 }  // namespace aspen::jobs

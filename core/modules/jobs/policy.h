@@ -2,6 +2,7 @@
 #pragma once
 
 #include "core/base/defaults.h"
+#include "core/module/module.h"
 #include "core/modules/jobs/types.h"
 
 namespace aspen::jobs {
@@ -21,5 +22,16 @@ Result<board::Policy> policy_of(const auto& options, Defaults release) {
                        options.attempt_timeout, options.retention},
                       release);
 }
+
+std::optional<board::Rights> stated_rights(const auto& options) {
+  board::Rights rights{options.allow, options.secrets, options.paths};
+  return options.confined || rights != board::Rights() ? std::optional(std::move(rights)) : std::nullopt;
+}
+// Marks the policy of a job that states rights. Errors: LIMIT_EXCEEDED.
+Result<> require_confinement(board::Policy& policy);
+// The stated rights, or else those that this node's work inherits. Errors: those of module::require_rights.
+Result<std::optional<board::Rights>> choose_rights(std::optional<board::Rights> stated, board::Policy& policy,
+                                                   const module::Context& context);
+std::string store_name(const module::Context& context);
 
 }  // namespace aspen::jobs

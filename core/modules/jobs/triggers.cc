@@ -66,6 +66,13 @@ rt::Task<Result<>> Jobs::set_schedule(rt::Cx& cx, std::string kind, std::string 
   if (plan.every == 0) {
     ASPEN_CO_TRY(plan.cron, cron_in_zone(options.cron, plan.zone_name, cx.env().wall_now()));
   }
+  ASPEN_CO_TRY(std::optional<board::Rights> rights,
+               choose_rights(stated_rights(options), plan.policy, context_));
+  if (rights) {
+    co_return co_await run_alone(
+        cx, std::move(kind),
+        board::SetScheduleWithRights{std::move(plan), options.overlap == "skip", *std::move(rights)});
+  }
   if (options.overlap == "skip")
     co_return co_await run_alone(cx, std::move(kind), board::SetSerialSchedule{std::move(plan)});
   ASPEN_CO_CHECK(co_await run(cx, std::move(kind), std::move(plan)));
@@ -137,6 +144,8 @@ rt::Task<Result<>> Jobs::set_hook(rt::Cx& cx, std::string kind, std::string name
       co_return aspen::fail(Code::LIMIT_EXCEEDED, "the cluster has {} hooks; remove some", kHooksMax);
     if (!same) hook = {.prefix = prefix, .members = members, .revision = got.revision + 1};
     hook.policy = policy;
+    hook.rights.reset();
+    if (auto rights = module::inherited_rights(context_.identity.membership)) hook.rights.emplace(*rights);
     kv::Transaction change{{kv::mod_revision_is(key, got.record ? got.record->mod_revision : 0)},
                            {{.key = key, .value = codec::encode(hook)}}};
     ASPEN_CO_TRY(const kv::WriteReply reply, co_await context_.store->write(cx, std::move(change)));

@@ -22,7 +22,7 @@ inline constexpr std::string_view kResultWaitsMark = "its result waits for free 
 
 struct Stopping {
   bool has_ended = false;
-  bool runs = false;  // it has not ended, or its handler has not returned
+  bool runs = false;  // it, a handler of it or a descendant has not ended
 };
 
 struct SubmitOptions {
@@ -44,7 +44,7 @@ struct SubmitOptions {
   std::vector<std::string> allow = {}, secrets = {}, paths = {};
   bool confined = false;
   coord::Hold* owner = nullptr;  // see owned.h
-  const board::OwnInScope* scope = nullptr;
+  const board::Request* scope = nullptr;
 };
 
 struct ListOptions {
@@ -71,6 +71,8 @@ struct ScheduleOptions {
   std::string time_zone = {};
   std::string missed = {};
   std::string overlap = {};
+  std::vector<std::string> allow = {}, secrets = {}, paths = {};
+  bool confined = false;
 };
 
 struct HookOptions {
@@ -80,6 +82,8 @@ struct HookOptions {
   DurationNs backoff = 0;
   DurationNs attempt_timeout = 0;
   DurationNs retention = 0;
+  std::vector<std::string> allow = {}, secrets = {}, paths = {};  // only of a workflow's child
+  bool confined = false;
 };
 
 struct WorkerOptions {
@@ -103,6 +107,7 @@ struct WorkerOptions {
   DurationNs step_cancel_grace = 0;
   bool confines = false;
   std::vector<std::string> allow = {};
+  bool requires_rights = false;
 
   HookOptions steps() const {
     return {.attempts_max = step_attempts_max, .backoff = step_backoff, .attempt_timeout = step_timeout};
@@ -137,6 +142,8 @@ struct Info {
   bool json = false;
   std::string result_blob = {};
   module::Headers headers = {};
+  std::string rights = {};
+  std::vector<std::string> allow = {}, secrets = {}, paths = {};
   bool has_timer = false;  // only for the engine: time alone will end its delay
 };
 
@@ -198,6 +205,8 @@ struct Request {
   bool confined = false;
   std::vector<std::string> allow = {}, secrets = {}, paths = {};
   bool names_release = false;
+  bool inherited = false;
+  std::optional<board::Rights> ceiling = {};  // only for the engine: inherited rights, on any worker
 };
 
 struct AttemptTicket {

@@ -78,6 +78,7 @@ rt::Task<Result<>> Worker::open(rt::Cx& cx) {
     offer.tags.emplace(board::kTermsTag);
     if (options_.turns) offer.tags.emplace(board::kTurnsTag);
   }
+  if (offer.tags.size() < board::kWorkerTagsMax) offer.tags.emplace(board::kHeirsTag);
   ASPEN_CO_CHECK(co_await hold->acquire(cx, {board::make_step(kind_, offer)}));
   hold_ = std::move(hold);
   co_return Result<>();
@@ -189,7 +190,7 @@ rt::Task<Result<std::vector<board::Delivery>>> Worker::await_take(rt::Cx& cx) {
   }
   if (!grant || !*grant) co_return std::vector<board::Delivery>();
   ASPEN_CO_TRY(board::Grant handed, codec::decode<board::Grant>(**grant, "job grant"));
-  board::attach_details(handed.headers, handed.terms, handed.rights, handed.deliveries);
+  handed.details.attach(handed.deliveries);
   co_return std::move(handed.deliveries);
 }
 
@@ -230,11 +231,7 @@ void Worker::accept(board::Delivery delivery) {
           .try_emplace(token, Attempt{hold_->id(), std::move(delivery), services_.context.executor.now()})
           .first->second;
   attempt.unannounced = std::move(request);
-  if (attempt.delivery.rights) {
-    if (const Result<> allowed = check_rights(attempt); !allowed)
-      return finish(token, {.ending = board::Ending::rejection, .text = allowed.error().message});
-    grant_rights(attempt);
-  }
+  if (!admit(attempt)) return;
   if (options_.turns) {
     attempt.run = Run::make(*this, attempt.delivery);
   } else {

@@ -198,12 +198,14 @@ class Worker : public std::enable_shared_from_this<Worker> {
                                                        std::string mailbox, DurationNs timeout);
   rt::Task<Result<StepState>> copy_result(rt::Cx& cx, uint64_t token, std::string child, board::Mail mail);
 
-  // In confinement.cc. The first two require an attempt with rights.
-  Result<> check_rights(const Attempt& attempt) const;
-  // Puts the rights into the attempt's request, and fails the job if its submitter is revoked later.
-  void grant_rights(Attempt& attempt);
+  // In confinement.cc. Puts the job's rights into the attempt's request. False if it has ended the attempt
+  // instead.
+  bool admit(Attempt& attempt);
+  Result<> check_rights(const board::Rights& stated) const;
+  void watch_submitter(uint64_t token);
+  // Ends the attempt's job if its submitter is revoked, and says so.
+  bool end_if_revoked(Attempt& attempt);
   void end_ticket(Attempt& attempt, std::move_only_function<void()> then);
-  std::string store_name() const;
 
   // In deadlock.cc.
   bool is_stuck() const;

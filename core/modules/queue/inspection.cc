@@ -90,8 +90,8 @@ rt::Task<Result<std::vector<queue::Info>>> Queues::list(rt::Cx& cx, std::string 
                module::listed_prefixes(own, crypto::Permission::coordinate));
   std::vector<queue::Info> queues;
   for (const Bytes& prefix : prefixes) {
-    kv::RangeRequest rest{header_key(std::max(prefix, after + '\0')), prefix_end(header_key(prefix)),
-                          kHeadersPerPage};
+    kv::RangeRequest rest{header_key(std::max(crypto::lowest_name(prefix), after + '\0')),
+                          prefix_end(header_key(prefix)), kHeadersPerPage};
     while (queues.empty() && rest.start < rest.end) {
       ASPEN_CO_TRY(const kv::RangeReply page, co_await context_.store->range(cx, rest));
       ASPEN_CO_CHECK(add_queues(page, queues));

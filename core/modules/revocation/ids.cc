@@ -2,6 +2,7 @@
 
 #include "core/base/base32.h"
 #include "core/base/hash.h"
+#include "core/base/mutant.h"
 
 namespace aspen::revocation {
 namespace {
@@ -31,23 +32,33 @@ std::string ticket_id(const crypto::Ticket& ticket) {
   return ticket_id(keys);
 }
 
-std::string ticket_of(const crypto::Membership& membership) {
-  const module::Author author = author_of(membership);
-  return author.tickets.empty() ? "" : author.tickets.back();
-}
-
-module::Author author_of(const crypto::Membership& membership) {
+Ids chain_ids(const crypto::Membership& membership) {
   Ids ids;
   std::vector<NodeId> keys;
   for (size_t i = 0; i + 1 < membership.links.size(); ++i) {
     keys.push_back(membership.links[i].subject);
     ids.push_back(ticket_id(keys));
   }
-  return {std::move(ids)};
+  return ids;
+}
+
+std::string ticket_of(const crypto::Membership& membership) {
+  const Ids ids = chain_ids(membership);
+  return ids.empty() ? "" : ids.back();
+}
+
+module::Author author_of(const crypto::Membership& membership) {
+  module::Author author;
+  if (membership.heritage && !ASPEN_MUTANT("job-ticket-hides-submitter")) {
+    author.tickets = membership.heritage->submitter;
+    std::erase(author.tickets, ticket_of(membership));  // that one stays the last
+  }
+  author.add({chain_ids(membership)});
+  return author;
 }
 
 Ids ids_of(const NodeId& node, const crypto::Membership& membership) {
-  Ids ids = author_of(membership).tickets;
+  Ids ids = chain_ids(membership);
   ids.push_back(node.to_string());
   return ids;
 }

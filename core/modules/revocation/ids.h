@@ -19,6 +19,8 @@ using Ids = std::vector<std::string>;
 Ids ids_of(const NodeId& node, const crypto::Membership& membership);
 // The same without the node's.
 module::Author author_of(const crypto::Membership& membership);
+// Of its ticket and of those that this was made from, from the root on.
+Ids chain_ids(const crypto::Membership& membership);
 // The last of those; empty for the founder.
 std::string ticket_of(const crypto::Membership& membership);
 

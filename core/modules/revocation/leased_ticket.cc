@@ -1,6 +1,7 @@
 #include "core/modules/revocation/leased_ticket.h"
 
 #include "core/base/codes.h"
+#include "core/kv/cluster_versions.h"
 #include "core/module/lease.h"
 #include "core/module/peer_table.h"
 #include "core/modules/revocation/limits.h"
@@ -19,6 +20,11 @@ crypto::RevocationId revocation_id_for(kv::LeaseId lease) {
   return id;
 }
 
+bool makes_work(const crypto::Allow& entry) {
+  using enum crypto::Permission;
+  return entry.permission == job || entry.permission == daemon || entry.permission == admin;
+}
+
 // Unlike Lease::keep, it takes no new lease after a loss.
 rt::Task<Result<>> renew_until_lost(rt::Cx& cx, std::shared_ptr<module::Lease> lease) {
   for (;;) {
@@ -30,23 +36,31 @@ rt::Task<Result<>> renew_until_lost(rt::Cx& cx, std::shared_ptr<module::Lease> l
 
 class RenewedTicket final : public LeasedTicket {
  public:
-  RenewedTicket(const module::Context& context, std::function<std::string()> own_ticket,
-                crypto::AllowList allow, DurationNs ttl)
+  RenewedTicket(const module::Context& context, std::function<std::string()> own_ticket, LeasedTerms terms)
       : context_(context),
         own_ticket_(std::move(own_ticket)),
-        allow_(std::move(allow)),
+        terms_(std::move(terms)),
         lease_(std::make_shared<module::Lease>(*context.store,
-                                               module::LeaseOptions{.ttl = ttl, .for_steps = true})) {}
+                                               module::LeaseOptions{.ttl = terms_.ttl, .for_steps = true})) {}
   ~RenewedTicket() override { stop_renewing(); }
 
   rt::Task<Result<std::string>> issue(rt::Cx& cx) override {
+    // Nodes of earlier releases refuse a ticket with a heritage, so only one that needs it has one.
+    bool has_heritage = false;
+    if (std::ranges::any_of(terms_.allow, makes_work)) {
+      ASPEN_CO_TRY(has_heritage, co_await context_.store->has_version(cx, kv::kClusterVersionDescendants));
+    }
     if (!ended_ && !renewer_) ASPEN_CO_CHECK(co_await lease_->renew(cx));
     if (ended_ || lease_->id() == 0) co_return fail(code::FENCED, "the lease of the job's ticket has ended");
     if (!renewer_) {
       renewer_ = context_.background.spawn(
           "ticket lease", [lease = lease_](rt::Cx& task) { return renew_until_lost(task, lease); });
     }
-    co_return sign();
+    for (auto heritage = has_heritage ? std::optional(terms_.heritage) : std::nullopt;;
+         heritage->paths.pop_back()) {
+      ASPEN_CO_TRY(std::string text, sign(heritage));
+      if (text.size() <= limits::kTicketBytesMax || !heritage || heritage->paths.empty()) co_return text;
+    }
   }
 
   rt::Task<Result<>> end(rt::Cx& cx) override {
@@ -61,7 +75,7 @@ class RenewedTicket final : public LeasedTicket {
     if (renewer_) renewer_->cancel({rt::CancelKind::user, "the ticket has ended"});
   }
 
-  Result<std::string> sign() const {
+  Result<std::string> sign(std::optional<crypto::Heritage> heritage) const {
     const WallNs now = context_.executor.env().wall_now();
     const std::string text = own_ticket_();
     if (text.empty())
@@ -69,14 +83,16 @@ class RenewedTicket final : public LeasedTicket {
                   "this node was not opened with a ticket, so it makes none for jobs");
     ASPEN_TRY(const crypto::Ticket own, crypto::parse_ticket(text, now));
     const crypto::Grant& most = own.chain.back();
+    if (context_.identity.membership.heritage) heritage.reset();  // that of the job which runs this worker
     const WallNs until = now + kLeasedTicketTime;
     ASPEN_TRY(crypto::Ticket ticket,
               crypto::invite(own.network, own.chain, crypto::KeyPair::from_seed(own.invitation_seed),
                              {.roles = crypto::kRoleClient,
                               .not_after = most.not_after == 0 ? until : std::min(until, most.not_after),
                               .revocation_id = revocation_id_for(lease_->id()),
-                              .allow = allow_,
-                              .tags = most.tags}));
+                              .allow = terms_.allow,
+                              .tags = most.tags,
+                              .heritage = std::move(heritage)}));
     // The members may have been replaced since the node's own ticket was made.
     for (const std::vector<crypto::TicketPeer>& known : {context_.peers.members(), own.peers}) {
       for (const crypto::TicketPeer& peer : known) {
@@ -92,7 +108,7 @@ class RenewedTicket final : public LeasedTicket {
 
   const module::Context context_;
   const std::function<std::string()> own_ticket_;
-  const crypto::AllowList allow_;
+  const LeasedTerms terms_;
   const std::shared_ptr<module::Lease> lease_;
   std::optional<rt::Join<>> renewer_;
   bool ended_ = false;
@@ -101,9 +117,8 @@ class RenewedTicket final : public LeasedTicket {
 }  // namespace
 
 std::shared_ptr<LeasedTicket> make_leased_ticket(const module::Context& context,
-                                                 std::function<std::string()> own_ticket,
-                                                 crypto::AllowList allow, DurationNs ttl) {
-  return std::make_shared<RenewedTicket>(context, std::move(own_ticket), std::move(allow), ttl);
+                                                 std::function<std::string()> own_ticket, LeasedTerms terms) {
+  return std::make_shared<RenewedTicket>(context, std::move(own_ticket), std::move(terms));
 }
 
 kv::LeaseId lease_of(const crypto::Membership::Link& link) {

@@ -15,6 +15,12 @@ namespace aspen::revocation {
 
 inline constexpr DurationNs kLeasedTicketTime = 120 * kSecond;
 
+struct LeasedTerms {
+  crypto::AllowList allow;
+  DurationNs ttl = 0;
+  crypto::Heritage heritage = {};  // the paths that do not fit into a ticket are left out
+};
+
 // Destroying it lets the lease expire. It must outlive its calls.
 class LeasedTicket {
  public:
@@ -27,13 +33,12 @@ class LeasedTicket {
 // A role (module/roles.h).
 class LeasedTickets : public module::Authors {
  public:
-  virtual std::shared_ptr<LeasedTicket> make_leased(crypto::AllowList allow, DurationNs ttl) = 0;
+  virtual std::shared_ptr<LeasedTicket> make_leased(LeasedTerms terms) = 0;
 };
 
 // `own_ticket` gives the text of the ticket that this node uses now.
 std::shared_ptr<LeasedTicket> make_leased_ticket(const module::Context& context,
-                                                 std::function<std::string()> own_ticket,
-                                                 crypto::AllowList allow, DurationNs ttl);
+                                                 std::function<std::string()> own_ticket, LeasedTerms terms);
 // 0 for any other link.
 kv::LeaseId lease_of(const crypto::Membership::Link& link);
 

@@ -81,8 +81,8 @@ class RevocationDriver final : public Revocations {
                                [this](const std::string& id) { return list_.stops_work(id); });
   }
   size_t revocation_count() const override { return list_.count_in_force(); }
-  std::shared_ptr<LeasedTicket> make_leased(crypto::AllowList allow, DurationNs ttl) override {
-    return make_leased_ticket(context_, [this] { return host_->own_ticket(); }, std::move(allow), ttl);
+  std::shared_ptr<LeasedTicket> make_leased(LeasedTerms terms) override {
+    return make_leased_ticket(context_, [this] { return host_->own_ticket(); }, std::move(terms));
   }
 
   Result<> activate() override {
@@ -244,7 +244,7 @@ std::optional<std::string> RevocationDriver::ended_ticket(const crypto::Membersh
   if (!host_->has_replica() || ASPEN_MUTANT("job-ticket-outlives-attempt")) return std::nullopt;
   for (size_t i = 0; i + 1 < ticket.links.size(); ++i) {
     const kv::LeaseId lease = lease_of(ticket.links[i]);
-    if (lease != 0 && host_->has_ended(lease)) return revocation::author_of(ticket).tickets[i];
+    if (lease != 0 && host_->has_ended(lease)) return chain_ids(ticket)[i];
   }
   return std::nullopt;
 }

@@ -50,7 +50,7 @@ rt::Task<Result<>> Scopes::end(rt::Cx& cx, std::shared_ptr<Scope> scope) {
     ASPEN_CO_CHECK(co_await end(cx, scope->inner.back()));
   // An inner scope that was closed is ended by the cluster.
   if (scope->has_had_inner)
-    ASPEN_CO_CHECK(co_await daemon::await_inner_work(cx, *context_.store, scope->own.path));
+    ASPEN_CO_CHECK(co_await daemon::await_work(cx, *context_.store, module::work_below(scope->own.path)));
   ASPEN_CO_CHECK(co_await end_jobs(cx, *scope));
   ASPEN_CO_CHECK(co_await end_daemons(cx, *scope));
   ASPEN_TEST_ASSERT(scope->jobs.empty() && scope->daemons.empty());
@@ -66,11 +66,11 @@ rt::Task<Result<>> Scopes::end_jobs(rt::Cx& cx, Scope& scope) {
   for (; !scope.jobs.empty(); scope.jobs.pop_front()) {
     const Result<> ended = co_await scope.jobs.front().wait(cx, *context_.store);
     if (ended) continue;
-    co_return std::unexpected(Error(
-        ended.error().code, Applied::MAYBE,
-        fmt::format("{}, waiting for the cancelled job {} to end: its handler has to return, and a workflow "
-                    "needs a worker for its compensations",
-                    ended.error().message, scope.jobs.front().id())));
+    co_return std::unexpected(
+        Error(ended.error().code, Applied::MAYBE,
+              fmt::format("{}, waiting for the cancelled job {} to end: its handler has to return, its "
+                          "children have to end, and a workflow needs a worker for its compensations",
+                          ended.error().message, scope.jobs.front().id())));
   }
   co_return Result<>();
 }

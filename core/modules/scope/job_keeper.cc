@@ -4,6 +4,7 @@
 
 #include "core/base/hash.h"
 #include "core/kv_service/replica.h"
+#include "core/module/scope_work.h"
 #include "core/modules/fleet/tree.h"
 #include "core/modules/jobs/board/retried.h"
 #include "core/modules/jobs/policy.h"
@@ -20,6 +21,8 @@ using daemon::Tie;
 constexpr const char* kExitSignal = "exit";
 // A new record gets its first link or monitor within this time.
 constexpr DurationNs kUnwatchedTime = 5 * kSecond;
+// Links and monitors have no shutdown time, but a handler that hangs must not keep an exit from them.
+constexpr DurationNs kLinkPatience = module::kInnerTime;
 
 kv::Op job_step(const std::string& kind, board::Operation operation, bool atomic) {
   board::Batch batch{.atomic = atomic};
@@ -142,9 +145,13 @@ class JobKeeper::Kept {
     if (!retried) {
       ASPEN_CO_TRY(const jobs::Stopping job,
                    co_await keeper_.jobs_.stop_job(cx, id, cause_of_end(name_, stored, tie)));
-      // A supervisor's patience with a handler has a limit of its own.
-      if ((is_current ? job.runs : !job.has_ended) && !ASPEN_MUTANT("job-child-overlaps"))
-        co_return Next::poll;
+      bool waits = job.runs;
+      if (waits) {
+        ASPEN_CO_TRY(const bool is_patient, co_await has_patience(cx, stored, tie));
+        // While the record is current, its supervisor keeps the time.
+        waits = is_current || !job.has_ended || (is_patient && !daemon::is_adopted_job(stored.record));
+      }
+      if (waits && !ASPEN_MUTANT("job-child-overlaps")) co_return Next::poll;
     }
     Edit edit;
     if (is_current) {
@@ -152,6 +159,28 @@ class JobKeeper::Kept {
       edit.update(name_, stored);
     }
     co_return co_await commit(cx, edit.erase(tie_key()));
+  }
+
+  // With the job's handlers and descendants. The time counts from the first call for that job.
+  rt::Task<Result<bool>> has_patience(rt::Cx& cx, const Stored& stored, const Tie& tie) {
+    if (awaited_job_ == tie.job) co_return cx.now() < patient_until_;
+    DurationNs time = kLinkPatience;
+    if (!daemon::is_adopted_job(stored.record)) {
+      const Result<daemon::Group> group = co_await daemon::read_group(cx, store_, stored.record.policy.group);
+      if (!group && group.error().code != Code::NOT_FOUND) co_return std::unexpected(group.error());
+      const std::optional<size_t> index = group ? job_index(*group) : std::nullopt;
+      time = index ? daemon::shutdown_time(*group, *index) : daemon::kJobShutdownDefault;
+    }
+    awaited_job_ = tie.job;
+    patient_until_ = cx.after(time);
+    co_return time > 0;
+  }
+
+  std::optional<size_t> job_index(const daemon::Group& group) const {
+    for (size_t i = 0; i < group.spec.members.size(); ++i) {
+      if (group.spec.job_of(i) != nullptr && group.member_name(i) == name_) return i;
+    }
+    return std::nullopt;
   }
 
   rt::Task<Result<Next>> begin(rt::Cx& cx, Stored stored) {
@@ -168,7 +197,7 @@ class JobKeeper::Kept {
     edit.expect(module::system_key(module::Area::daemon_record, name_), stored.revision)
         .put(tie_key(), codec::encode(tie));
     if (daemon::is_adopted_job(record)) co_return co_await commit(cx, edit);
-    Result<board::Submit> submit = co_await submission(cx, record);
+    Result<board::Submit> submit = co_await submission(cx, stored);
     if (submit) submit->dedup_id = dedup_id(tie);
     Result<Next> sent = Next::rest;
     if (submit) {
@@ -182,18 +211,25 @@ class JobKeeper::Kept {
     co_return co_await commit(cx, Edit().update(name_, stored));
   }
 
-  rt::Task<Result<board::Submit>> submission(rt::Cx& cx, const daemon::Record& record) {
-    ASPEN_CO_TRY(const daemon::Group group, co_await daemon::read_group(cx, store_, record.policy.group));
-    for (size_t i = 0; i < group.spec.members.size(); ++i) {
-      const daemon::JobChild* job = group.spec.job_of(i);
-      if (job == nullptr || group.member_name(i) != name_) continue;
-      board::Submit submit{{job->payload}, job->json};
-      ASPEN_CO_TRY(submit.policy, jobs::check_policy({.tags = group.spec.members[i].placement.tags,
-                                                      .attempts_max = job->attempts_max,
-                                                      .attempt_timeout = job->attempt_timeout}));
-      co_return submit;
-    }
-    co_return fail(Code::NOT_FOUND, "its supervisor has no such child");
+  // The leader has checked the rights against whoever wrote them (core/modules/fleet/attribution.h).
+  rt::Task<Result<board::Submit>> submission(rt::Cx& cx, const Stored& stored) {
+    ASPEN_CO_TRY(const daemon::Group group,
+                 co_await daemon::read_group(cx, store_, stored.record.policy.group));
+    const std::optional<size_t> index = job_index(group);
+    if (!index) co_return fail(Code::NOT_FOUND, "its supervisor has no such child");
+    const daemon::JobChild& job = *group.spec.job_of(*index);
+    board::Submit submit{{job.payload}, job.json};
+    ASPEN_CO_TRY(submit.policy, jobs::check_policy({.tags = group.spec.members[*index].placement.tags,
+                                                    .attempts_max = job.attempts_max,
+                                                    .attempt_timeout = job.attempt_timeout}));
+    daemon::ChildTerms terms = group.spec.terms_of(job.id);
+    if (!terms.rights || ASPEN_MUTANT("job-child-drops-rights")) co_return submit;
+    if (!terms.inherits) ASPEN_CO_CHECK(jobs::require_confinement(submit.policy));
+    submit.set_rights(*std::move(terms.rights));
+    submit.submitter.emplace();
+    for (const daemon::Principal& one : stored.authorities.at("").principals)
+      submit.submitter->add(one.author);
+    co_return submit;
   }
 
   rt::Task<Result<Next>> follow(rt::Cx& cx, Stored stored, Tie tie) {
@@ -207,6 +243,11 @@ class JobKeeper::Kept {
     daemon::Record& record = stored.record;
     const bool is_new = std::exchange(record.exit_position, tie.job) != tie.job;
     if (job.ended()) {
+      ASPEN_CO_TRY(const kv::GetReply held, co_await store_.get(cx, {board::holds_key({tie.kind, tie.job})}));
+      if (held.record && !ASPEN_MUTANT("job-exit-precedes-descendants")) {
+        ASPEN_CO_TRY(const bool is_patient, co_await has_patience(cx, stored, tie));
+        if (is_patient) co_return Next::poll;
+      }
       end_record(record, exit_of(job), job.status == board::Status::succeeded ? "" : job.error);
       co_return co_await commit(cx, Edit().update(name_, stored).erase(tie_key()));
     }
@@ -249,6 +290,8 @@ class JobKeeper::Kept {
   TimeNs seen_at_ = 0;
   module::Span job_row_;
   uint64_t read_ = 0;  // the revision at which that was read
+  std::optional<uint64_t> awaited_job_;
+  TimeNs patient_until_ = 0;
   bool dirty_ = false;
   rt::Notify changed_;
 };
@@ -322,6 +365,8 @@ rt::Task<Result<daemon::Record>> JobKeeper::record_for(rt::Cx& cx, std::string i
   // No job has this number. The step is refused while a member could not keep the record.
   if (!has_version_) ASPEN_CO_CHECK(co_await jobs_.stop_job(cx, job.kind + "/0", ""));
   has_version_ = true;
+  // From that version on, an exit waits for the job's handlers and descendants.
+  ASPEN_CO_CHECK(co_await services_.node.store->has_version(cx, kv::kClusterVersionDescendants));
   daemon::Record record{.kind = job.kind, .exit_position = job.id};
   record.policy.placement.tags.emplace_back(daemon::kJobTag);
   co_return record;

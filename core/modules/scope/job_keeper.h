@@ -4,6 +4,8 @@
 //   the job has ended                     record the exit and erase the tie, in one transaction
 //   the record has ended or restarted     cancel the tied job, wait for its end, and erase the tie
 //
+// A job has ended once its handlers and descendants have too, or its shutdown time has passed since.
+//
 // The tie outlasts the record, so no job is left behind. Every write compares what it was decided from, so
 // any number of members may do this. One begins when it leads a store that has had such a record.
 //

@@ -56,7 +56,7 @@ Result<uint64_t> Scopes::add(rt::Cx& cx, const ScopeOptions& options, const std:
     return fail(Code::INVALID_ARGUMENT, "the scope's deadline must be within 365 days from now");
   if (scopes_.size() >= kScopesMax)
     return fail(Code::LIMIT_EXCEEDED, "this node has {} scopes; close some", kScopesMax);
-  // Only the lease ends the work of a dead owner, so a long one would outlast the deadline.
+  // Before cluster version 7, only the lease ends the work of a dead owner.
   const DurationNs ttl_max = options.deadline != 0 ? std::max(options.deadline, coord::kTtlDefault) : kNever;
   const auto scope = std::make_shared<Scope>(*context_.store, std::min(options.lease, ttl_max));
   const std::string id = fmt::format("{:016x}", cx.env().random_u64());
@@ -124,11 +124,13 @@ rt::Task<Result<jobs::Submitted>> Scopes::submit(rt::Cx& cx, uint64_t id, std::s
   ASPEN_CO_TRY(const std::shared_ptr<Scope> scope, find_open(id));
   const Use use(*scope);
   ASPEN_CO_CHECK(client_.check(coord::Kind::job_board, jobs::board::object_name(kind)));
+  ASPEN_CO_TRY(const jobs::board::Request ownership, co_await ownership_of(cx, *scope));
   // Below cluster version 6, the job is cancelled in no order and without a cause.
+  const jobs::board::Request plain = jobs::board::Own();
   for (bool is_old = cx.now() < old_until_, has_asked = false;; is_old = has_asked = true) {
     ASPEN_CO_TRY(std::unique_ptr<coord::Hold> owner, co_await client_.hold(cx, scope->ttl));
     options.owner = owner.get();
-    options.scope = is_old ? nullptr : &scope->own;
+    options.scope = is_old ? &plain : &ownership;
     auto sent = jobs_.submit(kind, std::vector<Bytes>(1, payload), json, options);
     const Result<std::vector<jobs::Submitted>> submitted = co_await sent(cx);
     const Code refusal = submitted ? Code() : submitted.error().code;
@@ -139,6 +141,19 @@ rt::Task<Result<jobs::Submitted>> Scopes::submit(rt::Cx& cx, uint64_t id, std::s
     scope->jobs.emplace_back(std::move(job), std::move(owner));
     co_return submitted->at(0);
   }
+}
+
+rt::Task<Result<DurationNs>> Scopes::time_left(rt::Cx& cx, const Scope& scope) const {
+  // Also without a deadline: from that version on, a job's owners wait for its descendants.
+  ASPEN_CO_TRY(const bool is_kept, co_await context_.store->has_version(cx, kv::kClusterVersionDescendants));
+  co_return is_kept&& scope.deadline != kNever ? std::max<DurationNs>(scope.deadline - cx.now(), 1) : 0;
+}
+
+rt::Task<Result<jobs::board::Request>> Scopes::ownership_of(rt::Cx& cx, const Scope& scope) const {
+  ASPEN_CO_TRY(const DurationNs left, co_await time_left(cx, scope));
+  if (left == 0) co_return scope.own;
+  const std::string cause(jobs::board::cut_text(scope.overdue, jobs::board::kCauseBytesMax));
+  co_return jobs::board::OwnUntil{scope.own, left, cause};
 }
 
 rt::Task<Result<kv::LeaseId>> Scopes::lease_of(rt::Cx& cx, std::shared_ptr<Scope> scope) {
@@ -160,8 +175,9 @@ rt::Task<Result<>> Scopes::spawn_with(rt::Cx& cx, uint64_t id, std::string kind,
   ASPEN_CO_CHECK(daemon::check_daemon(context_.identity.membership, name));
   ASPEN_CO_TRY(const kv::LeaseId lease, co_await lease_of(cx, scope));
   const daemon::Scoped owned{name, scope->tag()};
+  ASPEN_CO_TRY(const DurationNs left, co_await time_left(cx, *scope));
   daemon::Edit mark;
-  owned.claim(mark, lease);
+  owned.claim(mark, lease, left);
   const Result<uint64_t> marked = co_await mark.commit(cx, *context_.store);
   if (!marked && marked.error().code == Code::NOT_FOUND) co_return lease_ended();
   ASPEN_CO_CHECK(marked);
@@ -195,8 +211,9 @@ rt::Task<Result<daemon::GroupInfo>> Scopes::create(rt::Cx& cx, uint64_t id, daem
   ASPEN_CO_CHECK(daemon::check_daemon(context_.identity.membership, group.name));
   ASPEN_CO_TRY(const kv::LeaseId lease, co_await lease_of(cx, scope));
   const daemon::Scoped owned{group.name, scope->tag(), true};
+  ASPEN_CO_TRY(const DurationNs left, co_await time_left(cx, *scope));
   scope->daemons.insert(owned);
-  group.on_creation = [&owned, lease](daemon::Edit& edit) { owned.claim(edit, lease); };
+  group.on_creation = [&owned, lease, left](daemon::Edit& edit) { owned.claim(edit, lease, left); };
   Result<daemon::GroupInfo> made =
       co_await fleet_.create(cx, std::move(group), std::move(parent), parent_life);
   if (!made && scope->has_lost_lease()) co_return lease_ended();

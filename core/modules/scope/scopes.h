@@ -83,6 +83,9 @@ class Scopes final : public module::Module {
   Result<std::shared_ptr<Scope>> find_open(uint64_t id) const;
   rt::Task<Result<>> forget_ended(rt::Cx& cx, Scope& scope) const;
   Result<uint64_t> add(rt::Cx& cx, const ScopeOptions& options, const std::shared_ptr<Scope>& outer);
+  // Until the deadline, if the cluster can enforce that. Otherwise 0.
+  rt::Task<Result<DurationNs>> time_left(rt::Cx& cx, const Scope& scope) const;
+  rt::Task<Result<jobs::board::Request>> ownership_of(rt::Cx& cx, const Scope& scope) const;
   rt::Task<Result<kv::LeaseId>> lease_of(rt::Cx& cx, std::shared_ptr<Scope> scope);
   rt::Task<Result<daemon::GroupInfo>> create(rt::Cx& cx, uint64_t id, daemon::Group group,
                                              std::string parent = {}, uint64_t parent_life = 0);

@@ -15,9 +15,19 @@ constexpr uint32_t kWithHold = 1;
 constexpr uint32_t kWithoutHold = 2;
 constexpr DurationNs kWriteTime = 2 * kSecond;
 
-// It has no rows. Only this release knows it, which finish() relies on.
+// See SystemStore::has_version. Any other put is refused, so that no ticket can store data there.
+uint32_t probed_version(const kv::Op& put) {
+  return put.key.size() == 2 && put.value.empty() ? static_cast<uint8_t>(put.key[1]) : UINT32_MAX;
+}
+
+// They have no rows. Earlier releases lack the first one, which finish() relies on.
 constexpr module::AreaRule kAreas[] = {
-    {.area = module::Area::upgrade, .read = module::kOnlyAdmin, .write = module::kOnlyAdmin}};
+    {.area = module::Area::upgrade, .read = module::kOnlyAdmin, .write = module::kOnlyAdmin},
+    {.area = module::Area::version_probe,
+     .read = module::kAnyTicket,
+     .write = module::kAnyTicket,
+     .on_full_disk = module::every_put<module::OnFullDisk::accepted>,
+     .version_of = probed_version}};
 
 // One byte: the newest cluster version that the members' release supports. Empty if they run this release.
 Bytes version_of_older_member(module::PeerTable& peers) {

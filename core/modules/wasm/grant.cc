@@ -42,7 +42,7 @@ Result<Grant> parse_grant(const Terms& terms) {
 
 Result<Grant> narrow(Grant wanted, const Grant& ceiling, std::string_view owner) {
   for (const crypto::Allow& entry : wanted.allow) {
-    if (allows(ceiling, entry.permission, entry.prefix)) continue;
+    if (crypto::has_right(crypto::holder_of(ceiling.allow), entry)) continue;
     return fail(Code::PERMISSION_DENIED, "the guest asks for the permission {}, which {} does not have",
                 quoted(crypto::format_allow(entry), module::kNameBytesMax), owner);
   }
@@ -63,8 +63,9 @@ Result<Grant> narrow(Grant wanted, const Grant& ceiling, std::string_view owner)
 bool allows(const Grant& grant, Permission permission, BytesView name) {
   // Its host may use stores that its author may not.
   if (crypto::is_outside_stores(permission) && !crypto::split_store(name).store.empty()) return false;
-  return std::ranges::any_of(grant.allow,
-                             [&](const crypto::Allow& entry) { return entry.covers(permission, name); });
+  return std::ranges::any_of(grant.allow, [&](const crypto::Allow& entry) {
+    return entry.permission == permission && crypto::covers_name(permission, entry.prefix, name);
+  });
 }
 
 Result<> require(const Grant& grant, Permission permission, BytesView name) {

@@ -207,7 +207,7 @@ rt::Task<Result<jobs::Value>> Host::run_job(rt::Cx& cx, jobs::Assignment job, co
   if (!request)
     co_return fail(code::BAD_REQUEST, "{} is a WebAssembly pool; submit to it with `wasm run`", kind);
   std::optional<std::vector<std::string>> secrets;
-  if (job.request.confined) {
+  if (job.request.confined || job.request.ceiling) {
     ASPEN_CO_TRY(secrets, co_await confine(cx, facilities_, job.request, *request));
   }
   const auto note = [&job](const std::string& line) { job.jobs.log(job.worker, job.request.token, line); };

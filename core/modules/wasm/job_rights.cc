@@ -2,6 +2,7 @@
 
 #include "core/base/codes.h"
 #include "core/base/utf8.h"
+#include "core/crypto/store_name.h"
 #include "core/modules/plugin/plugins.h"
 
 namespace aspen::wasm {
@@ -31,12 +32,39 @@ Result<> narrow_to_job(const Grant& ceiling, const jobs::Request& job, RunReques
   return {};
 }
 
+Result<> narrow_to_inherited(const module::Rights& most, RunRequest& run) {
+  ASPEN_TRY(const Grant asked, parse_grant(run.terms));
+  ASPEN_TRY(const crypto::AllowList held, crypto::parse_allow(most.allow));
+  run.terms.allow.clear();
+  for (const auto& [entries, other] : {std::pair(&asked.allow, &held), std::pair(&held, &asked.allow)}) {
+    for (const crypto::Allow& entry : *entries) {
+      if (crypto::has_right(crypto::holder_of(*other), entry) && crypto::split_entry(entry).store.empty())
+        run.terms.allow.push_back(crypto::format_allow(entry));
+    }
+  }
+  ASPEN_TRY(const crypto::AllowList both, crypto::parse_allow(std::exchange(run.terms.allow, {})));
+  std::ranges::transform(both, std::back_inserter(run.terms.allow), crypto::format_allow);
+  if (!run.launch) return {};
+  std::vector<std::string> directories;
+  for (const std::string& given : run.launch->directories) {
+    const std::string name = given.substr(0, given.size() - (given.ends_with(":rw") ? 3 : 0));
+    if (std::ranges::count(most.paths, name + ":rw") > 0) {
+      directories.push_back(given);
+    } else if (std::ranges::count(most.paths, name) > 0) {
+      directories.push_back(name);
+    }
+  }
+  run.launch->directories = std::move(directories);
+  return {};
+}
+
 }  // namespace
 
 rt::Task<Result<std::vector<std::string>>> confine(rt::Cx& cx, Facilities& host, const jobs::Request& job,
                                                    RunRequest& run) {
-  if (const Result<> narrowed = narrow_to_job(host.ceiling, job, run); !narrowed)
-    co_return fail(code::BAD_REQUEST, "{}", narrowed.error().message);
+  const Result<> narrowed =
+      job.ceiling ? narrow_to_inherited(*job.ceiling, run) : narrow_to_job(host.ceiling, job, run);
+  if (!narrowed) co_return fail(code::BAD_REQUEST, "{}", narrowed.error().message);
   std::vector<std::string> variables;
   for (const std::string& secret : job.secrets) {
     const size_t start = secret.find('=') + 1;

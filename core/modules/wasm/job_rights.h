@@ -1,4 +1,4 @@
-// Narrows the run of a deployed job to the rights that the job was submitted with.
+// Narrows the run of a job to the rights that the job has stated or inherited.
 #pragma once
 
 #include "core/modules/jobs/types.h"
@@ -6,8 +6,9 @@
 
 namespace aspen::wasm {
 
-// `run` is the deployment's. Returns the job's secrets as NAME=VALUE. Requires: the worker has checked the
-// permissions and the secrets against the deployment. Errors: BAD_REQUEST if no retry can help.
+// With stated rights, `run` is a deployment's. Returns the job's secrets as NAME=VALUE. Requires: the worker
+// has checked the permissions and the secrets against the deployment. Errors: BAD_REQUEST if no retry can
+// help.
 rt::Task<Result<std::vector<std::string>>> confine(rt::Cx& cx, Facilities& host, const jobs::Request& job,
                                                    RunRequest& run);
 

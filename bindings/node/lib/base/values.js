@@ -39,4 +39,10 @@ function unixMs(time, what) {
   return BigInt(Math.max(time.getTime(), 1));
 }
 
-module.exports = { choice, count32, positive, signed, texts, unixMs };
+/**
+ * Whether a job states rights. An empty list counts.
+ * @type {(options: { allow?: unknown, secrets?: unknown, paths?: unknown }) => boolean}
+ */
+const statesRights = ({ allow, secrets, paths }) => Boolean(allow ?? secrets ?? paths);
+
+module.exports = { choice, count32, positive, signed, statesRights, texts, unixMs };

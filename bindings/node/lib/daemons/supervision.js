@@ -12,7 +12,7 @@ const { knownOptions, tagList } = require('../base/operation.js');
 const { PARTY, relate } = require('../base/party.js');
 const { rulesOf } = require('../base/handle_rules.js');
 const { Reader } = require('../base/reader.js');
-const { positive } = require('../base/values.js');
+const { positive, statesRights, texts: textList } = require('../base/values.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
@@ -30,8 +30,8 @@ const lives = new WeakMap();
 const lifeOf = (daemon) => (typeof daemon === 'string' ? 0n : lives.get(daemon) ?? 0n);
 
 /**
- * A child's name, kind, restart policy, tags, predicate and settings, and the payload of a job.
- * @typedef {{ texts: string[], payload?: Uint8Array }} Row
+ * A child's name, kind, restart policy, tags, predicate and settings, and the payload and rights of a job.
+ * @typedef {{ texts: string[], payload?: Uint8Array, rights?: string }} Row
  * @typedef {aspen.Child | aspen.JobChild | aspen.Supervisor} AnyChild
  */
 
@@ -53,11 +53,13 @@ function daemonRow(child, prefix) {
 
 /** @type {(child: aspen.JobChild, prefix: string) => Row} */
 function jobRow(child, prefix) {
-  const { job, name, payload: value, restart = '', tags, attemptsMax = 1, attemptTimeoutMs, shutdownMs, ...rest } =
-    child;
+  const {
+    job, name, payload: value, restart = '', tags, attemptsMax = 1, attemptTimeoutMs, shutdownMs,
+    allow = [], secrets = [], paths = [], ...rest
+  } = child;
   const [unknown] = Object.keys(rest);
   if (unknown) {
-    const known = 'job, name, payload, restart, tags, attemptsMax, attemptTimeoutMs and shutdownMs';
+    const known = 'job, name, payload, restart, tags, attemptsMax, attemptTimeoutMs, shutdownMs, allow, secrets and paths';
     throw new TypeError(`a child that is a job has ${known}, but not ${JSON.stringify(unknown)}`);
   }
   const [payload, json] = encodeValue(value);
@@ -71,7 +73,8 @@ function jobRow(child, prefix) {
     prefix + text(name, "a child's name"), text(job, "a child's job"), text(restart, 'restart'),
     tagList(tags).join(' '), '', settings.join(' '),
   ];
-  return { texts, payload };
+  const rights = { allow: textList(allow, 'allow'), secrets: textList(secrets, 'secrets'), paths: textList(paths, 'paths') };
+  return { texts, payload, rights: statesRights(child) ? JSON.stringify(rights) : '' };
 }
 
 /** @type {(child: aspen.Supervisor, prefix: string) => Row[]} */
@@ -109,7 +112,7 @@ function childLists(children) {
   const [names, kinds, restarts, tags, where, settings] =
     Array.from({ length: 6 }, (_, column) => rows.map((row) => row.texts[column]));
   const payloads = rows.map((row) => row.payload ?? new Uint8Array());
-  return { names, kinds, restarts, tags, where, settings, payloads };
+  return { names, kinds, restarts, tags, where, settings, payloads, rights: rows.map((row) => row.rights ?? '') };
 }
 
 /** @implements {aspen.DaemonGroup} */

@@ -1588,13 +1588,13 @@ export interface Rebalanced {
  * follow it, named CHILD/OTHER. A child whose first setting is job=json or job=bytes is a job, which also
  * takes attempts_max and attempt_timeout_ns. */
 export function daemonSupervise(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, children: readonly string[], kinds: readonly string[], strategy: string, restartsMax: number, periodNs: number, backoffNs: number, backoffMaxNs: number, restarts: readonly string[], tags: readonly string[], spread: string, isVolatile: boolean, where: readonly string[], settings: readonly string[], payloads: readonly Uint8Array[],
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, children: readonly string[], kinds: readonly string[], strategy: string, restartsMax: number, periodNs: number, backoffNs: number, backoffMaxNs: number, restarts: readonly string[], tags: readonly string[], spread: string, isVolatile: boolean, where: readonly string[], settings: readonly string[], payloads: readonly Uint8Array[], rights: readonly string[],
 ): Promise<DaemonGroup>;
 
 /** Adds children to a running supervisor, and waits until they run. CHILD/OTHER goes to the nested
  * supervisor CHILD. */
 export function daemonSupervisorAdd(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, children: readonly string[], kinds: readonly string[], restarts: readonly string[], tags: readonly string[], where: readonly string[], settings: readonly string[], life: bigint, payloads: readonly Uint8Array[],
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, children: readonly string[], kinds: readonly string[], restarts: readonly string[], tags: readonly string[], where: readonly string[], settings: readonly string[], life: bigint, payloads: readonly Uint8Array[], rights: readonly string[],
 ): Promise<DaemonGroup>;
 
 /** Shuts a supervisor's child down and deletes it, with its state and its own children. */
@@ -2217,6 +2217,14 @@ export interface JobsInfo {
   resultBlob: string;
   /** empty in a list */
   headers: Readonly<Record<string, string>>;
+  /** stated, or inherited as a limit from the job that made it; empty without any, and in a list */
+  rights: string;
+  /** the permissions among those rights */
+  allow: string[];
+  /** the secrets among them */
+  secrets: string[];
+  /** the paths among them */
+  paths: string[];
 }
 
 /** A failed attempt. */
@@ -2314,6 +2322,8 @@ export interface JobsRequest {
   paths: string[];
   /** 0: the run has the defaults of a program that names none, and `defaults` says 0.3 */
   namesRelease: boolean;
+  /** with `confined`: `paths` is only a limit, so the job gets the part of it that the worker grants */
+  inherited: boolean;
 }
 
 /** The ticket of an attempt. */
@@ -2463,7 +2473,7 @@ export function jobsKinds(
 
 /** Creates or replaces a schedule. If its times are unchanged, so is its next tick. */
 export function jobsScheduleSet(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string, payload: Uint8Array, json: boolean, priority: bigint, tags: readonly string[], attemptsMax: number, backoffNs: number, attemptTimeoutNs: number, retentionNs: number, everyNs: number, cron: string, timeZone: string, missed: string, overlap: string,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string, payload: Uint8Array, json: boolean, priority: bigint, tags: readonly string[], attemptsMax: number, backoffNs: number, attemptTimeoutNs: number, retentionNs: number, everyNs: number, cron: string, timeZone: string, missed: string, overlap: string, allow: readonly string[], secrets: readonly string[], paths: readonly string[], confined: boolean,
 ): Promise<void>;
 
 /** Removes a schedule. Its jobs stay. */
@@ -2499,7 +2509,7 @@ export function jobsHooks(
 
 /** Starts a worker for a kind. */
 export function jobsWork(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, concurrency: number, leaseNs: number, tags: readonly string[], workflow: boolean, strict: boolean, turns: boolean, replayAlways: boolean, lenient: boolean, replayChecks: string, defaults: string, retryForNs: number, failedRetentionNs: number, onError: string, stepPolicy: string, stepAttemptsMax: number, stepBackoffNs: number, stepTimeoutNs: number, stepCancelGraceNs: number, confines: boolean, allow: readonly string[],
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, concurrency: number, leaseNs: number, tags: readonly string[], workflow: boolean, strict: boolean, turns: boolean, replayAlways: boolean, lenient: boolean, replayChecks: string, defaults: string, retryForNs: number, failedRetentionNs: number, onError: string, stepPolicy: string, stepAttemptsMax: number, stepBackoffNs: number, stepTimeoutNs: number, stepCancelGraceNs: number, confines: boolean, allow: readonly string[], requiresRights: boolean,
 ): Promise<JobsWorkerHandle>;
 
 /** Waits for requests, also through outages. Once closed, waits until all answers are recorded. An empty
@@ -2587,7 +2597,7 @@ export function jobsWorkerWait(
 /** A step that submits a child job once, and whose value is the child's id. A child that has not ended
  * when the workflow ends is cancelled. */
 export function jobsWorkerStart(
-  jobsWorker: JobsWorkerHandle, tag: number, timeoutNs: number, token: bigint, kind: string, payload: Uint8Array, json: boolean, priority: bigint, tags: readonly string[], attemptsMax: number, backoffNs: number, attemptTimeoutNs: number, retentionNs: number,
+  jobsWorker: JobsWorkerHandle, tag: number, timeoutNs: number, token: bigint, kind: string, payload: Uint8Array, json: boolean, priority: bigint, tags: readonly string[], attemptsMax: number, backoffNs: number, attemptTimeoutNs: number, retentionNs: number, allow: readonly string[], secrets: readonly string[], paths: readonly string[], confined: boolean,
 ): Promise<JobsStep>;
 
 /** A step whose value is the result of the child `id`. Until then it ends the attempt, like a sleep. A
@@ -2642,6 +2652,13 @@ export function jobsWorkerIssue(
  * recorded. Does not wait, and ignores a request that has ended. */
 export function jobsWorkerConfigure(
   jobsWorker: JobsWorkerHandle, token: bigint, command: bigint, priority: bigint, tags: readonly string[], attemptsMax: number, backoffNs: number, attemptTimeoutNs: number, retentionNs: number,
+): number;
+
+/** States the rights of the child that is issued next under this number, as the options of
+ * aspen_jobs_submit do. Call it after aspen_jobs_worker_configure. It needs cluster version 7. Does not
+ * wait, and ignores a request that has ended. */
+export function jobsWorkerConfine(
+  jobsWorker: JobsWorkerHandle, token: bigint, command: bigint, allow: readonly string[], secrets: readonly string[], paths: readonly string[],
 ): number;
 
 /** Says for how long the step that is issued next under this number may go on after the job is cancelled.
@@ -3804,7 +3821,7 @@ export function scopeSpawn(
 
 /** As aspen_daemon_supervise, but it is stopped when the scope ends. */
 export function scopeSupervise(
-  scope: ScopeHandle, tag: number, timeoutNs: number, name: string, children: readonly string[], kinds: readonly string[], strategy: string, restartsMax: number, periodNs: number, backoffNs: number, backoffMaxNs: number, restarts: readonly string[], tags: readonly string[], spread: string, isVolatile: boolean, where: readonly string[], settings: readonly string[], payloads: readonly Uint8Array[],
+  scope: ScopeHandle, tag: number, timeoutNs: number, name: string, children: readonly string[], kinds: readonly string[], strategy: string, restartsMax: number, periodNs: number, backoffNs: number, backoffMaxNs: number, restarts: readonly string[], tags: readonly string[], spread: string, isVolatile: boolean, where: readonly string[], settings: readonly string[], payloads: readonly Uint8Array[], rights: readonly string[],
 ): Promise<ScopeGroup>;
 
 /** As aspen_daemon_replica_group, but it is stopped when the scope ends. */

@@ -1510,7 +1510,7 @@ function readJobsCount(flat) {
 /** @param {unknown[]} flat */
 function readJobsInfo(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 20) {
+  for (let at = 0; at < flat.length; at += 24) {
     records.push({
       id: flat[at + 0],
       kind: flat[at + 1],
@@ -1532,6 +1532,10 @@ function readJobsInfo(flat) {
       json: flat[at + 17],
       resultBlob: flat[at + 18],
       headers: flat[at + 19] ?? {},
+      rights: flat[at + 20],
+      allow: flat[at + 21],
+      secrets: flat[at + 22],
+      paths: flat[at + 23],
     });
   }
   return records[0];
@@ -1540,7 +1544,7 @@ function readJobsInfo(flat) {
 /** @param {unknown[]} flat */
 function readJobsInfoList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 20) {
+  for (let at = 0; at < flat.length; at += 24) {
     records.push({
       id: flat[at + 0],
       kind: flat[at + 1],
@@ -1562,6 +1566,10 @@ function readJobsInfoList(flat) {
       json: flat[at + 17],
       resultBlob: flat[at + 18],
       headers: flat[at + 19] ?? {},
+      rights: flat[at + 20],
+      allow: flat[at + 21],
+      secrets: flat[at + 22],
+      paths: flat[at + 23],
     });
   }
   return records;
@@ -1664,7 +1672,7 @@ function readJobsHookInfoList(flat) {
 /** @param {unknown[]} flat */
 function readJobsRequestList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 18) {
+  for (let at = 0; at < flat.length; at += 19) {
     records.push({
       token: flat[at + 0],
       cancel: flat[at + 1],
@@ -1684,6 +1692,7 @@ function readJobsRequestList(flat) {
       secrets: flat[at + 15],
       paths: flat[at + 16],
       namesRelease: flat[at + 17],
+      inherited: flat[at + 18],
     });
   }
   return records;
@@ -1870,6 +1879,7 @@ exports.jobsWorkerRenamed = native.jobsWorkerRenamed;
 exports.jobsWorkerUnwind = (...args) => native.jobsWorkerUnwind(...args).then(readJobsCompensation);
 exports.jobsWorkerIssue = native.jobsWorkerIssue;
 exports.jobsWorkerConfigure = native.jobsWorkerConfigure;
+exports.jobsWorkerConfine = native.jobsWorkerConfine;
 exports.jobsWorkerCancelGrace = native.jobsWorkerCancelGrace;
 exports.jobsWorkerChange = native.jobsWorkerChange;
 exports.jobsWorkerComplete = native.jobsWorkerComplete;

@@ -74,6 +74,8 @@ exports.UNSTATED = {
   uniformEndings: false,
   wideWrites: 'warn',
   serverKeepsNode: false,
+  lostWorkers: 'excuse',
+  temporaryChildren: 'keep',
   lossLines: 'stderr',
 };
 exports.BY_RELEASE = {
@@ -150,6 +152,8 @@ exports.BY_RELEASE = {
     uniformEndings: false,
     wideWrites: 'warn',
     serverKeepsNode: false,
+    lostWorkers: 'excuse',
+    temporaryChildren: 'keep',
     lossLines: 'silent',
   },
   '0.3': {
@@ -225,6 +229,8 @@ exports.BY_RELEASE = {
     uniformEndings: false,
     wideWrites: 'warn',
     serverKeepsNode: false,
+    lostWorkers: 'excuse',
+    temporaryChildren: 'keep',
     lossLines: 'silent',
   },
   '0.4': {
@@ -300,6 +306,8 @@ exports.BY_RELEASE = {
     uniformEndings: false,
     wideWrites: 'warn',
     serverKeepsNode: false,
+    lostWorkers: 'excuse',
+    temporaryChildren: 'keep',
     lossLines: 'stderr',
   },
   '0.5': {
@@ -375,6 +383,8 @@ exports.BY_RELEASE = {
     uniformEndings: true,
     wideWrites: 'refuse',
     serverKeepsNode: true,
+    lostWorkers: 'count',
+    temporaryChildren: 'forget',
     lossLines: 'stderr',
   },
 };
@@ -438,5 +448,7 @@ exports.VALUES = {
   threadErrors: ['system', 'overloaded'],
   hostsAtExit: ['leave', 'close'],
   wideWrites: ['warn', 'refuse'],
+  lostWorkers: ['excuse', 'count'],
+  temporaryChildren: ['keep', 'forget'],
   lossLines: ['silent', 'stderr'],
 };

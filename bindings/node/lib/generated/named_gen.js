@@ -79,6 +79,10 @@ const toJobInfo = (row, payload) => ({
   payload: payload,
   resultBlob: row.resultBlob ? row.resultBlob : null,
   headers: row.headers,
+  rights: row.rights ? row.rights : null,
+  allow: row.allow,
+  secrets: row.secrets,
+  paths: row.paths,
 });
 exports.toJobInfo = toJobInfo;
 
@@ -165,12 +169,12 @@ const toUpgradeState = (row) => ({
 });
 exports.toUpgradeState = toUpgradeState;
 
-exports.JOBS_CHILD_OPTIONS = ['priority', 'tags', 'attemptsMax', 'backoffMs', 'attemptTimeoutMs', 'retentionMs'];
+exports.JOBS_CHILD_OPTIONS = ['priority', 'tags', 'attemptsMax', 'backoffMs', 'attemptTimeoutMs', 'retentionMs', 'allow', 'secrets', 'paths'];
 
-/** @typedef {[bigint, readonly string[], number, number, number, number]} JobsChildOptions */
+/** @typedef {[bigint, readonly string[], number, number, number, number, readonly string[], readonly string[], readonly string[]]} JobsChildOptions */
 
-/** @type {(options: { priority?: number | undefined, tags?: readonly string[] | undefined, attemptsMax?: number | undefined, backoffMs?: number | undefined, attemptTimeoutMs?: number | undefined, retentionMs?: number | undefined }) => JobsChildOptions} */
-exports.jobsChildOptions = ({ priority = 0, tags = [], attemptsMax, backoffMs, attemptTimeoutMs, retentionMs }) => {
+/** @type {(options: { priority?: number | undefined, tags?: readonly string[] | undefined, attemptsMax?: number | undefined, backoffMs?: number | undefined, attemptTimeoutMs?: number | undefined, retentionMs?: number | undefined, allow?: readonly string[] | undefined, secrets?: readonly string[] | undefined, paths?: readonly string[] | undefined }) => JobsChildOptions} */
+exports.jobsChildOptions = ({ priority = 0, tags = [], attemptsMax, backoffMs, attemptTimeoutMs, retentionMs, allow = [], secrets = [], paths = [] }) => {
   return [
     values.signed(priority, 'priority'),
     values.texts(tags, 'tags'),
@@ -178,6 +182,9 @@ exports.jobsChildOptions = ({ priority = 0, tags = [], attemptsMax, backoffMs, a
     backoffMs === 0 ? 1 : nanoseconds(backoffMs, 'backoffMs'),
     nanoseconds(attemptTimeoutMs, 'attemptTimeoutMs'),
     nanoseconds(retentionMs, 'retentionMs'),
+    values.texts(allow, 'allow'),
+    values.texts(secrets, 'secrets'),
+    values.texts(paths, 'paths'),
   ];
 };
 
@@ -211,9 +218,9 @@ exports.rpcCallOptions = ({ headers, routing = 'round_robin', key = '', provider
  * @param {readonly string[]} children
  * @param {readonly string[]} kinds
  * @param {CallOptions & { strategy?: string | undefined, restartsMax?: number | undefined, periodMs?: number | undefined, backoffMs?: number | undefined, backoffMaxMs?: number | undefined, spread?: string | undefined, volatile?: boolean | undefined }} [options]
- * @param {{ restarts?: readonly string[] | undefined, tags?: readonly string[] | undefined, where?: readonly string[] | undefined, settings?: readonly string[] | undefined, payloads?: readonly Uint8Array[] | undefined, others?: string[] }} [internal]
+ * @param {{ restarts?: readonly string[] | undefined, tags?: readonly string[] | undefined, where?: readonly string[] | undefined, settings?: readonly string[] | undefined, payloads?: readonly Uint8Array[] | undefined, rights?: readonly string[] | undefined, others?: string[] }} [internal]
  */
-exports.daemonSupervise = (handle, name, children, kinds, options, { restarts = [], tags = [], where = [], settings = [], payloads = [], others = [] } = {}) => {
+exports.daemonSupervise = (handle, name, children, kinds, options, { restarts = [], tags = [], where = [], settings = [], payloads = [], rights = [], others = [] } = {}) => {
   const { strategy = '', restartsMax, periodMs, backoffMs, backoffMaxMs, spread = '', volatile = false, timeoutMs, signal } =
     knownOptions(options, 'strategy', 'restartsMax', 'periodMs', 'backoffMs', 'backoffMaxMs', 'spread', 'volatile', ...others);
   return invoke(api.daemonSupervise, handle, { timeoutMs, signal },
@@ -232,6 +239,7 @@ exports.daemonSupervise = (handle, name, children, kinds, options, { restarts = 
     where,
     settings,
     payloads,
+    rights,
   );
 };
 
@@ -241,9 +249,9 @@ exports.daemonSupervise = (handle, name, children, kinds, options, { restarts = 
  * @param {readonly string[]} children
  * @param {readonly string[]} kinds
  * @param {CallOptions} [options]
- * @param {{ restarts?: readonly string[] | undefined, tags?: readonly string[] | undefined, where?: readonly string[] | undefined, settings?: readonly string[] | undefined, life?: bigint | undefined, payloads?: readonly Uint8Array[] | undefined }} [internal]
+ * @param {{ restarts?: readonly string[] | undefined, tags?: readonly string[] | undefined, where?: readonly string[] | undefined, settings?: readonly string[] | undefined, life?: bigint | undefined, payloads?: readonly Uint8Array[] | undefined, rights?: readonly string[] | undefined }} [internal]
  */
-exports.daemonSupervisorAdd = (handle, name, children, kinds, options, { restarts = [], tags = [], where = [], settings = [], life = 0n, payloads = [] } = {}) => {
+exports.daemonSupervisorAdd = (handle, name, children, kinds, options, { restarts = [], tags = [], where = [], settings = [], life = 0n, payloads = [], rights = [] } = {}) => {
   return invoke(api.daemonSupervisorAdd, handle, options,
     text(name, 'name'),
     values.texts(children, 'children'),
@@ -254,6 +262,7 @@ exports.daemonSupervisorAdd = (handle, name, children, kinds, options, { restart
     settings,
     life,
     payloads,
+    rights,
   );
 };
 
@@ -907,12 +916,12 @@ exports.jobsKinds = async (handle, after, options) => {
  * @param {string} name
  * @param {Bytes} payload
  * @param {boolean} json
- * @param {CallOptions & { priority?: number | undefined, tags?: readonly string[] | undefined, attemptsMax?: number | undefined, backoffMs?: number | undefined, attemptTimeoutMs?: number | undefined, retentionMs?: number | undefined, everyMs?: number | undefined, cron?: string | undefined, timeZone?: string | undefined, missed?: string | undefined, overlap?: string | undefined }} [options]
- * @param {{ others?: string[] }} [internal]
+ * @param {CallOptions & { priority?: number | undefined, tags?: readonly string[] | undefined, attemptsMax?: number | undefined, backoffMs?: number | undefined, attemptTimeoutMs?: number | undefined, retentionMs?: number | undefined, everyMs?: number | undefined, cron?: string | undefined, timeZone?: string | undefined, missed?: string | undefined, overlap?: string | undefined, allow?: readonly string[] | undefined, secrets?: readonly string[] | undefined, paths?: readonly string[] | undefined }} [options]
+ * @param {{ confined?: boolean | undefined, others?: string[] }} [internal]
  */
-exports.jobsScheduleSet = (handle, kind, name, payload, json, options, { others = [] } = {}) => {
-  const { priority = 0, tags = [], attemptsMax, backoffMs, attemptTimeoutMs, retentionMs, everyMs, cron = '', timeZone = '', missed = '', overlap = '', timeoutMs, signal } =
-    knownOptions(options, 'priority', 'tags', 'attemptsMax', 'backoffMs', 'attemptTimeoutMs', 'retentionMs', 'everyMs', 'cron', 'timeZone', 'missed', 'overlap', ...others);
+exports.jobsScheduleSet = (handle, kind, name, payload, json, options, { confined = false, others = [] } = {}) => {
+  const { priority = 0, tags = [], attemptsMax, backoffMs, attemptTimeoutMs, retentionMs, everyMs, cron = '', timeZone = '', missed = '', overlap = '', allow = [], secrets = [], paths = [], timeoutMs, signal } =
+    knownOptions(options, 'priority', 'tags', 'attemptsMax', 'backoffMs', 'attemptTimeoutMs', 'retentionMs', 'everyMs', 'cron', 'timeZone', 'missed', 'overlap', 'allow', 'secrets', 'paths', ...others);
   return invoke(api.jobsScheduleSet, handle, { timeoutMs, signal },
     text(kind, 'kind'),
     text(name, 'name'),
@@ -929,6 +938,10 @@ exports.jobsScheduleSet = (handle, kind, name, payload, json, options, { others 
     text(timeZone, 'timeZone'),
     text(missed, 'missed'),
     text(overlap, 'overlap'),
+    values.texts(allow, 'allow'),
+    values.texts(secrets, 'secrets'),
+    values.texts(paths, 'paths'),
+    confined,
   );
 };
 
@@ -1029,9 +1042,9 @@ exports.jobsHooks = async (handle, options) => {
  * @param {api.NodeHandle} handle
  * @param {string} kind
  * @param {CallOptions & { concurrency?: number | undefined, leaseMs?: number | undefined, tags?: readonly string[] | undefined, retryForMs?: number | undefined, failedRetentionMs?: number | undefined }} [options]
- * @param {{ workflow?: boolean | undefined, strict?: boolean | undefined, turns?: boolean | undefined, replayAlways?: boolean | undefined, lenient?: boolean | undefined, replayChecks?: string | undefined, defaults?: string | undefined, onError?: string | undefined, stepPolicy?: string | undefined, stepAttemptsMax?: number | undefined, stepBackoffMs?: number | undefined, stepTimeoutMs?: number | undefined, stepCancelGraceMs?: number | undefined, confines?: boolean | undefined, allow?: readonly string[] | undefined, others?: string[] }} [internal]
+ * @param {{ workflow?: boolean | undefined, strict?: boolean | undefined, turns?: boolean | undefined, replayAlways?: boolean | undefined, lenient?: boolean | undefined, replayChecks?: string | undefined, defaults?: string | undefined, onError?: string | undefined, stepPolicy?: string | undefined, stepAttemptsMax?: number | undefined, stepBackoffMs?: number | undefined, stepTimeoutMs?: number | undefined, stepCancelGraceMs?: number | undefined, confines?: boolean | undefined, allow?: readonly string[] | undefined, requiresRights?: boolean | undefined, others?: string[] }} [internal]
  */
-exports.jobsWork = (handle, kind, options, { workflow = false, strict = false, turns = false, replayAlways = false, lenient = false, replayChecks = '', defaults = '', onError = '', stepPolicy = '', stepAttemptsMax = 0, stepBackoffMs = 0, stepTimeoutMs = 0, stepCancelGraceMs = 0, confines = false, allow = [], others = [] } = {}) => {
+exports.jobsWork = (handle, kind, options, { workflow = false, strict = false, turns = false, replayAlways = false, lenient = false, replayChecks = '', defaults = '', onError = '', stepPolicy = '', stepAttemptsMax = 0, stepBackoffMs = 0, stepTimeoutMs = 0, stepCancelGraceMs = 0, confines = false, allow = [], requiresRights = false, others = [] } = {}) => {
   const { concurrency, leaseMs, tags = [], retryForMs, failedRetentionMs, timeoutMs, signal } =
     knownOptions(options, 'concurrency', 'leaseMs', 'tags', 'retryForMs', 'failedRetentionMs', ...others);
   return invoke(api.jobsWork, handle, { timeoutMs, signal },
@@ -1056,6 +1069,7 @@ exports.jobsWork = (handle, kind, options, { workflow = false, strict = false, t
     stepCancelGraceMs,
     confines,
     allow,
+    requiresRights,
   );
 };
 
@@ -1151,9 +1165,9 @@ exports.scopeSubmit = (handle, kind, payload, json, options, { after = [], heade
  * @param {readonly string[]} children
  * @param {readonly string[]} kinds
  * @param {CallOptions & { strategy?: string | undefined, restartsMax?: number | undefined, periodMs?: number | undefined, backoffMs?: number | undefined, backoffMaxMs?: number | undefined, spread?: string | undefined, volatile?: boolean | undefined }} [options]
- * @param {{ restarts?: readonly string[] | undefined, tags?: readonly string[] | undefined, where?: readonly string[] | undefined, settings?: readonly string[] | undefined, payloads?: readonly Uint8Array[] | undefined, others?: string[] }} [internal]
+ * @param {{ restarts?: readonly string[] | undefined, tags?: readonly string[] | undefined, where?: readonly string[] | undefined, settings?: readonly string[] | undefined, payloads?: readonly Uint8Array[] | undefined, rights?: readonly string[] | undefined, others?: string[] }} [internal]
  */
-exports.scopeSupervise = (handle, name, children, kinds, options, { restarts = [], tags = [], where = [], settings = [], payloads = [], others = [] } = {}) => {
+exports.scopeSupervise = (handle, name, children, kinds, options, { restarts = [], tags = [], where = [], settings = [], payloads = [], rights = [], others = [] } = {}) => {
   const { strategy = '', restartsMax, periodMs, backoffMs, backoffMaxMs, spread = '', volatile = false, timeoutMs, signal } =
     knownOptions(options, 'strategy', 'restartsMax', 'periodMs', 'backoffMs', 'backoffMaxMs', 'spread', 'volatile', ...others);
   return invoke(api.scopeSupervise, handle, { timeoutMs, signal },
@@ -1172,6 +1186,7 @@ exports.scopeSupervise = (handle, name, children, kinds, options, { restarts = [
     where,
     settings,
     payloads,
+    rights,
   );
 };
 

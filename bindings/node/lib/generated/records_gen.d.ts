@@ -88,6 +88,14 @@ export interface JobInfo {
   readonly resultBlob: string | null;
   /** Empty in a list. */
   readonly headers: Readonly<Record<string, string>>;
+  /** Stated, or inherited as a limit from the job that made it; empty without any, and in a list. */
+  readonly rights: string | null;
+  /** The permissions among those rights. */
+  readonly allow: string[];
+  /** The secrets among them. */
+  readonly secrets: string[];
+  /** The paths among them. */
+  readonly paths: string[];
 }
 
 /** A failed attempt. */

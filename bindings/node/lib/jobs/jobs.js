@@ -7,7 +7,7 @@ const { Rules, releaseOf } = require('../base/defaults.js');
 const { sending } = require('../monitoring/interceptors.js');
 const { decodeValue, encodeValue, handlers } = require('./job_attempt.js');
 const { workerPolicy } = require('./job_policy.js');
-const { count32 } = require('../base/values.js');
+const { count32, statesRights } = require('../base/values.js');
 const { JobWorker } = require('./job_worker.js');
 const { knownOptions } = require('../base/operation.js');
 const { PARTY, relate } = require('../base/party.js');
@@ -147,11 +147,11 @@ class Job {
  * @param {boolean} headersOptional
  */
 function internalOptions(options, headersOptional) {
-  const { after = [], withSignal, activeId, allow, secrets, paths } = checkOptions(options);
+  const { after = [], withSignal, activeId } = checkOptions(options);
   if (activeId === '') throw new TypeError('activeId is empty');
   if (!Array.isArray(after)) throw new TypeError('after must be an array');
   const ids = after.map((job) => text(job instanceof Job ? job.id : job, 'a job id'));
-  const confined = Boolean(allow ?? secrets ?? paths);
+  const confined = statesRights(checkOptions(options));
   const internal = { after: ids, headersOptional, confined, others: ['after', 'withSignal'] };
   if (withSignal === undefined) return internal;
   if (!Array.isArray(withSignal) || !withSignal[0]) throw new TypeError("withSignal must be a name and a value, as in ['add', item]");
@@ -278,7 +278,8 @@ class Jobs {
   /** @type {aspen.Jobs['schedule']} */
   async schedule(kind, payload, options) {
     const { name = 'default' } = checkOptions(options);
-    await named.jobsScheduleSet(this.#owner.handle, kind, name, ...encodeValue(payload), options, { others: ['name'] });
+    const internal = { confined: statesRights(checkOptions(options)), others: ['name'] };
+    await named.jobsScheduleSet(this.#owner.handle, kind, name, ...encodeValue(payload), options, internal);
   }
 
   /** @type {aspen.Jobs['unschedule']} */

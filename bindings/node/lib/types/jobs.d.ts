@@ -29,7 +29,16 @@ export interface JobOptions extends CallOptions {
   retentionMs?: number;
 }
 
-export interface SubmitOptions extends JobOptions {
+export interface JobRights {
+  /** The job's permissions, as for a ticket. With this or the next two, even if empty, it gets no other rights. */
+  allow?: readonly string[];
+  /** Its secrets, each VARIABLE=VAULT/NAME. */
+  secrets?: readonly string[];
+  /** Its paths, each PATH or PATH:rw. */
+  paths?: readonly string[];
+}
+
+export interface SubmitOptions extends JobOptions, JobRights {
   delayMs?: number;
   /** While a job with this id is retained, it is returned instead. */
   dedupId?: string;
@@ -37,12 +46,6 @@ export interface SubmitOptions extends JobOptions {
   activeId?: string;
   /** A signal that the returned job gets in the same write. */
   withSignal?: readonly [name: string, value?: unknown];
-  /** The job's permissions, as for a ticket. With this or the next two, even if empty, it gets no other rights. */
-  allow?: readonly string[];
-  /** Its secrets, each VARIABLE=VAULT/NAME. */
-  secrets?: readonly string[];
-  /** Its paths, each PATH or PATH:rw. */
-  paths?: readonly string[];
   /** Jobs that must succeed first. */
   after?: (Job | string)[];
   /** Passed to the handler. */
@@ -71,7 +74,7 @@ export interface PurgeOptions extends CallOptions {
 }
 
 /** Give either `everyMs` or `cron`. */
-export interface ScheduleOptions extends JobOptions {
+export interface ScheduleOptions extends JobOptions, JobRights {
   everyMs?: number;
   cron?: string;
   /** Of `cron`, such as Europe/Berlin. Default: UTC. */
@@ -126,7 +129,7 @@ export interface WorkflowOptions extends JobWorkerOptions, LossOptions {
   badSignals?: 'raise' | 'skip' | undefined;
 }
 
-export type ChildOptions = Omit<JobOptions, keyof CallOptions>;
+export type ChildOptions = Omit<JobOptions, keyof CallOptions> & JobRights;
 
 export type { HookInfo, JobEvent, JobFailure, JobInfo, JobLogLine, JobWait, ScheduleInfo };
 

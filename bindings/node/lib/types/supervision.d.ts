@@ -2,7 +2,7 @@ import type { DaemonExit, DaemonGroupInfo, DaemonMember, HostInfo } from '../gen
 import type { Bytes, CallOptions } from '../index.js';
 import type { DaemonEventOptions, DaemonHandle } from './daemon.js';
 import type { Handle, Reader } from './handle.js';
-import type { Job } from './jobs.js';
+import type { Job, JobRights } from './jobs.js';
 
 /** A daemon for a supervisor to run, under the name "SUPERVISOR/NAME". */
 export interface Child {
@@ -19,7 +19,7 @@ export interface Child {
 }
 
 /** A job for a supervisor to run. Each start submits a new job, whose id is `job` in `members()`. */
-export interface JobChild {
+export interface JobChild extends JobRights {
   /** The job's kind. */
   job: string;
   name: string;
@@ -33,7 +33,7 @@ export interface JobChild {
   attemptsMax?: number | undefined;
   /** After so long an attempt fails. */
   attemptTimeoutMs?: number | undefined;
-  /** How long a restart waits for the cancelled handler to return: 5,000 by default. */
+  /** How long a restart waits for the job's handler and its descendants to end: 5,000 by default. */
   shutdownMs?: number | undefined;
 }
 

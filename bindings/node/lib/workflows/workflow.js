@@ -10,6 +10,7 @@ const { delayNanoseconds, nanoseconds, text } = require('../call.js');
 const { Attempt, decodeValue, encodeValue } = require('../jobs/job_attempt.js');
 const { stepPolicy } = require('../jobs/job_policy.js');
 const { knownOptions } = require('../base/operation.js');
+const { statesRights } = require('../base/values.js');
 const { bodyDecoder, replyReader } = require('../payload/payload.js');
 const { decodeForCompensation, decodeStepValue, encodeJson, encodeStepValue } = require('./step_value.js');
 const { Step } = require('./workflow_step.js');
@@ -99,6 +100,7 @@ function childRequest({ rules }, kind, payload, options) {
     name: text(kind, 'kind'),
     value: encodeValue(payload),
     policy: jobsChildOptions(given),
+    confined: statesRights(given),
     durationNs: limitOf(rules, given),
     read,
     compensate: compensation(given.compensate, read),
@@ -171,7 +173,8 @@ class Workflow extends Attempt {
       kind: api.JOBS_COMMAND_START,
       name: text(kind, 'kind'),
       value: encodeValue(payload),
-      policy: jobsChildOptions(knownOptions(/** @type {aspen.JobOptions} */ (options), ...JOBS_CHILD_OPTIONS)),
+      policy: jobsChildOptions(knownOptions(/** @type {aspen.JobOptions & aspen.JobRights} */ (options), ...JOBS_CHILD_OPTIONS)),
+      confined: statesRights(options ?? {}),
       read: (action) => String(decodeValue(action)),
       skipped: '',
     }));

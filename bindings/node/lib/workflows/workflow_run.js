@@ -39,6 +39,7 @@ const { requireRun } = require('../base/generators.js');
  * @property {number} [durationNs]
  * @property {boolean} [concurrent]
  * @property {import('../generated/named_gen.js').JobsChildOptions | undefined} [policy]
+ * @property {boolean} [confined] it has the rights in `policy`, even if they are empty
  * @property {number} [graceNs]
  * @property {import('./workflow_step.js').Step} [step]
  * @property {(action: api.JobsAction) => unknown} [read] decodes its value, and may be asynchronous
@@ -238,7 +239,11 @@ class WorkflowRun {
     const { kind, name = '', target = '', id = '', value = NO_VALUE, durationNs = 0, concurrent = false } = request;
     const { handle, token } = this.#handling;
     const number = ++this.#count;
-    if (request.policy) api.jobsWorkerConfigure(handle, token, number, ...request.policy);
+    if (request.policy) {
+      const [priority, tags, attemptsMax, backoffNs, timeoutNs, retentionNs, ...rights] = request.policy;
+      api.jobsWorkerConfigure(handle, token, number, priority, tags, attemptsMax, backoffNs, timeoutNs, retentionNs);
+      if (request.confined) api.jobsWorkerConfine(handle, token, number, ...rights);
+    }
     if (request.graceNs) api.jobsWorkerCancelGrace(handle, token, number, request.graceNs);
     const compensable = request.compensate !== undefined && kind !== api.JOBS_COMMAND_DEFER;
     api.jobsWorkerIssue(handle, token, number, kind, name, target, id, ...value, durationNs, compensable, concurrent,

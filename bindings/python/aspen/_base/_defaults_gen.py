@@ -76,6 +76,8 @@ class Defaults(NamedTuple):
     uniform_endings: bool
     wide_writes: str
     server_keeps_node: bool
+    lost_workers: str
+    temporary_children: str
     loss_lines: str
 
 
@@ -152,6 +154,8 @@ UNSTATED = Defaults(
     uniform_endings=False,
     wide_writes="warn",
     server_keeps_node=False,
+    lost_workers="excuse",
+    temporary_children="keep",
     loss_lines="stderr",
 )
 BY_RELEASE = {
@@ -228,6 +232,8 @@ BY_RELEASE = {
         uniform_endings=False,
         wide_writes="warn",
         server_keeps_node=False,
+        lost_workers="excuse",
+        temporary_children="keep",
         loss_lines="silent",
     ),
     "0.3": Defaults(
@@ -303,6 +309,8 @@ BY_RELEASE = {
         uniform_endings=False,
         wide_writes="warn",
         server_keeps_node=False,
+        lost_workers="excuse",
+        temporary_children="keep",
         loss_lines="silent",
     ),
     "0.4": Defaults(
@@ -378,6 +386,8 @@ BY_RELEASE = {
         uniform_endings=False,
         wide_writes="warn",
         server_keeps_node=False,
+        lost_workers="excuse",
+        temporary_children="keep",
         loss_lines="stderr",
     ),
     "0.5": Defaults(
@@ -453,6 +463,8 @@ BY_RELEASE = {
         uniform_endings=True,
         wide_writes="refuse",
         server_keeps_node=True,
+        lost_workers="count",
+        temporary_children="forget",
         loss_lines="stderr",
     ),
 }
@@ -516,5 +528,7 @@ VALUES = {
     "thread_errors": ("system", "overloaded"),
     "hosts_at_exit": ("leave", "close"),
     "wide_writes": ("warn", "refuse"),
+    "lost_workers": ("excuse", "count"),
+    "temporary_children": ("keep", "forget"),
     "loss_lines": ("silent", "stderr"),
 }

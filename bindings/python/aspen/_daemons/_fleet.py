@@ -15,7 +15,7 @@ from .._base._durations import Duration, to_nanoseconds
 from .._base._lifetime import NodeBase
 from .._base._listing import Listing
 from .._base._reader import Source
-from .._base._values import to_positive
+from .._base._values import to_positive, to_texts
 from .._jobs._job_calls import encode
 from ..errors import NotFound
 from ._daemons import Reference
@@ -58,7 +58,13 @@ class JobChild:
     attempt_timeout: Duration | None = None
     """After so long an attempt fails."""
     shutdown: Duration | None = None
-    """How long a restart waits for the cancelled handler to return; 5 s by default."""
+    """How long a restart waits for the job's handler and its descendants to end; 5 s by default."""
+    allow: Sequence[str] | None = None
+    """The job's permissions, as for a ticket. With this or the next two, even if empty, it gets no other rights."""
+    secrets: Sequence[str] | None = None
+    """Its secrets, each VARIABLE=VAULT/NAME."""
+    paths: Sequence[str] | None = None
+    """Its paths, each PATH or PATH:rw."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,6 +90,7 @@ class ChildLists(TypedDict):
     tags: list[str]
     where: list[str]
     settings: list[str]
+    rights: list[str]
     payloads: list[bytes]
 
 
@@ -101,8 +108,14 @@ def _job_settings(child: JobChild, is_json: bool) -> str:
     return " ".join(words + [f"{key}_ns={time}" for key, time in times.items() if time])
 
 
+def _job_rights(child: JobChild) -> str:
+    lists = {"allow": child.allow, "secrets": child.secrets, "paths": child.paths}
+    stated = {name: to_texts(entries, name) for name, entries in lists.items() if entries is not None}
+    return encode(stated, "rights")[0].decode() if stated else ""
+
+
 def _rows(children: Iterable[Child | JobChild | Supervisor], prefix: str) -> Iterator[tuple[tuple[str, ...], bytes]]:
-    """The name, kind, restart policy, tags, predicate and settings of the children on all levels, and the payload."""
+    """The name, kind, restart policy, tags, predicate, settings and rights of all children, and the payload."""
     require_list(children, "children")
     for child in children:
         if not isinstance(child, Child | JobChild | Supervisor):
@@ -115,26 +128,33 @@ def _rows(children: Iterable[Child | JobChild | Supervisor], prefix: str) -> Ite
             texts = to_name(child.kind, "kind"), to_name(child.restart, "restart"), " ".join(to_tags(child.tags))
             if isinstance(child, JobChild):
                 payload, is_json = encode(child.payload, "payload")
-                yield (name, *texts, "", _job_settings(child, is_json)), payload
+                yield (name, *texts, "", _job_settings(child, is_json), _job_rights(child)), payload
             else:
                 shutdown = f"shutdown_ns={to_nanoseconds(child.shutdown, 'shutdown')}" if child.shutdown else ""
-                yield (name, *texts, to_name(child.where, "where"), shutdown), b""
+                yield (name, *texts, to_name(child.where, "where"), shutdown, ""), b""
             continue
         settings = [
             f"strategy={to_name(child.strategy, 'strategy')}",
             f"restarts_max={to_positive(child.restarts_max, 'restarts_max')}",
             *(f"{key}_ns={to_nanoseconds(getattr(child, key), key)}" for key in ("period", "backoff", "backoff_max")),
         ]
-        yield (name, "", "", "", "", " ".join(settings)), b""
+        yield (name, "", "", "", "", " ".join(settings), ""), b""
         yield from _rows(child.children, f"{name}/")
 
 
 def child_lists(children: Iterable[Child | JobChild | Supervisor]) -> ChildLists:
     rows = list(_rows(children, ""))
-    names, kinds, restarts, tags, where, settings = ([row[column] for row, _ in rows] for column in range(6))
+    names, kinds, restarts, tags, where, settings, rights = ([row[column] for row, _ in rows] for column in range(7))
     payloads = [payload for _, payload in rows]
     return ChildLists(
-        children=names, kinds=kinds, restarts=restarts, tags=tags, where=where, settings=settings, payloads=payloads
+        children=names,
+        kinds=kinds,
+        restarts=restarts,
+        tags=tags,
+        where=where,
+        settings=settings,
+        rights=rights,
+        payloads=payloads,
     )
 
 

@@ -253,7 +253,7 @@ class Jobs(Namespace):
         overlap: Literal["allow", "skip"] = "allow",
         name: str = "default",
         timeout: Duration | None = None,
-        **options: Unpack[JobOptions],
+        **options: Unpack[SubmitOptions],
     ) -> None:
         """As `aspen.Jobs.schedule`."""
         call = _api.jobs_schedule_set(
@@ -267,7 +267,7 @@ class Jobs(Namespace):
             missed=missed,
             overlap=overlap,
             timeout=timeout,
-            **known(options),
+            **_job_calls.submitted(options),
         )
         await run(call)
 

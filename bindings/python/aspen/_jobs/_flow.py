@@ -18,7 +18,7 @@ from ._flow_commands import Command, Outcome
 from ._flow_steps import Plain, StepPolicy, T
 from ._flow_threads import Branch, Threads
 from ._job_attempt import JobAttempt, Suspended
-from ._job_calls import JobBase, JobOptions
+from ._job_calls import JobBase, SubmitOptions
 
 
 class FlowHandle:
@@ -136,7 +136,7 @@ class Workflow(FlowBase):
         """
         return self._perform(self._wait(name, timeout, returns))
 
-    def start(self, kind: str, payload: object = None, **options: Unpack[JobOptions]) -> str:
+    def start(self, kind: str, payload: object = None, **options: Unpack[SubmitOptions]) -> str:
         """Submits a child job, once, and returns its id. It is cancelled if this workflow ends first."""
         return cast(str, self._perform(self._start(kind, payload, options)))
 
@@ -151,7 +151,7 @@ class Workflow(FlowBase):
         *,
         returns: Any = Any,
         compensate: Compensation | None = None,
-        **options: Unpack[JobOptions],
+        **options: Unpack[SubmitOptions],
     ) -> Any:
         """Starts a child job and joins it. `compensate` is as for a step, and gets the child's result."""
         return self._perform(self._child(kind, payload, returns, compensate, options))
@@ -207,7 +207,7 @@ class Workflow(FlowBase):
         *,
         returns: Any = Any,
         compensate: Compensation | None = None,
-        **options: Unpack[JobOptions],
+        **options: Unpack[SubmitOptions],
     ) -> FlowHandle:
         """As `child`, without waiting."""
         return self._begin(self._child(kind, payload, returns, compensate, options))

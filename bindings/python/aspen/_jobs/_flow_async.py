@@ -26,7 +26,7 @@ from ._flow_loop import WrappedLoop, scope
 from ._flow_steps import Plain, Step, StepAttempt, StepPolicy, T, running_step, timed_thread
 from ._flow_tasks import Routine
 from ._job_attempt import Suspended
-from ._job_calls import JobBase, JobOptions
+from ._job_calls import JobBase, SubmitOptions
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -202,7 +202,7 @@ class AsyncWorkflow(FlowBase):
         return self._lazy(self._wait(name, timeout, returns))
 
     @_as_async
-    def start(self, kind: str, payload: object = None, **options: Unpack[JobOptions]) -> Coroutine[Any, Any, str]:
+    def start(self, kind: str, payload: object = None, **options: Unpack[SubmitOptions]) -> Coroutine[Any, Any, str]:
         """As `aspen.Workflow.start`."""
         return self._lazy(self._start(kind, payload, options))
 
@@ -219,7 +219,7 @@ class AsyncWorkflow(FlowBase):
         *,
         returns: Any = Any,
         compensate: Compensation | None = None,
-        **options: Unpack[JobOptions],
+        **options: Unpack[SubmitOptions],
     ) -> Coroutine[Any, Any, Any]:
         """As `aspen.Workflow.child`. If its task is cancelled, the child goes on."""
         return self._lazy(self._child(kind, payload, returns, compensate, options))
@@ -279,7 +279,7 @@ class AsyncWorkflow(FlowBase):
         *,
         returns: Any = Any,
         compensate: Compensation | None = None,
-        **options: Unpack[JobOptions],
+        **options: Unpack[SubmitOptions],
     ) -> AsyncFlowHandle:
         """As `aspen.Workflow.child_of`."""
         return self._begin(self._child(kind, payload, returns, compensate, options))

@@ -22,7 +22,7 @@ from ._flow_arguments import describe_arguments
 from ._flow_commands import Command, Commands, Outcome, caller
 from ._flow_steps import Step, StepPolicy
 from ._job_attempt import JobAttempt, Request
-from ._job_calls import JobBase, JobOptions, decode, encode, known
+from ._job_calls import JobBase, SubmitOptions, decode, encode, submitted
 
 Compensation = Callable[[Any], object]
 
@@ -160,17 +160,19 @@ class FlowBase(JobAttempt):
         command.duration_ns = 0 if timeout is None else to_delay_ns(timeout, "timeout") or 1
         return command
 
-    def _start(self, kind: str, payload: object, options: JobOptions) -> Command:
+    def _start(self, kind: str, payload: object, options: SubmitOptions) -> Command:
         command = Command(_native.JOBS_COMMAND_START, to_name(kind, "job kind"), caller(), lambda id, _: id.decode())
         command.data, command.json = encode(payload, "payload")
-        command.options = _api.jobs_child_options(**known(options)) if options else None
+        if given := submitted(options):
+            command.confined = given.pop("confined")
+            command.options = _api.jobs_child_options(**given)
         return command
 
     def _join(self, child: str, returns: Any) -> Command:
         return Command(_native.JOBS_COMMAND_JOIN, to_name(child, "job id"), caller(), reply_reader(returns))
 
     def _child(
-        self, kind: str, payload: object, returns: Any, compensate: Compensation | None, options: JobOptions
+        self, kind: str, payload: object, returns: Any, compensate: Compensation | None, options: SubmitOptions
     ) -> Command:
         command = self._start(kind, payload, options)
         command.kind = _native.JOBS_COMMAND_CHILD

@@ -72,6 +72,7 @@ class Command(Outcome):
         self.duration_ns = 0
         self.grace_ns = 0
         self.options: _api.JobsChildOptions | None = None
+        self.confined = False  # it has the rights among those options, even if they are empty
         self.step: Step | None = None
         self.compensate: Reader | None = None
         self.number = 0
@@ -110,8 +111,10 @@ class Commands:
             raise Suspended
         number = len(self._all) + 1
         if command.options is not None:
-            options = (*self._of, number, *command.options)
+            options, rights = (*self._of, number, *command.options[:6]), (*self._of, number, *command.options[6:])
             _native.jobs_worker_configure(*options)
+            if command.confined:
+                _native.jobs_worker_confine(*rights)
         if command.grace_ns:
             _native.jobs_worker_cancel_grace(*self._of, number, command.grace_ns)
         what = (command.kind, command.name, *command.names, command.data, command.json, command.duration_ns)

@@ -28,7 +28,7 @@ _RIGHTS = ("allow", "secrets", "paths")
 
 
 class JobOptions(TypedDict, total=False):
-    """The options of a job, and of the jobs of a schedule or a hook."""
+    """The options of every job, and all options of the jobs of a hook."""
 
     priority: int
     """-100 to 100; higher runs first."""
@@ -45,7 +45,7 @@ class JobOptions(TypedDict, total=False):
 
 
 class SubmitOptions(JobOptions, total=False):
-    """The options of a job that a program submits. With any of these three, the job gets no other rights."""
+    """The options of a submitted job, a schedule or a child. With any of these three, the job gets no other rights."""
 
     allow: Iterable[str]
     """Its permissions, as for a ticket."""

@@ -291,7 +291,7 @@ class Jobs(Namespace):
         overlap: Literal["allow", "skip"] = "allow",
         name: str = "default",
         timeout: Duration | None = None,
-        **options: Unpack[JobOptions],
+        **options: Unpack[SubmitOptions],
     ) -> None:
         """Creates or replaces a schedule, which submits a job at each tick. `cron` is in UTC without a `time_zone`.
 
@@ -308,7 +308,7 @@ class Jobs(Namespace):
             missed=missed,
             overlap=overlap,
             timeout=timeout,
-            **known(options),
+            **_job_calls.submitted(options),
         )
         run(call)
 

@@ -80,7 +80,8 @@ Result<> Board::save() {
   object_.set_due(state_.unserved || overfull ? object_.now() : (due == kNever ? 0 : due));
   // Ids are never used twice, so the state of a kind that had a job stays.
   const bool had_job = state_.last_id % node::kNamedRevisionsApart > 0;
-  bool needed = had_job || state_.workers > 0 || state_.schedules > 0 || state_.paused();
+  bool needed = had_job || state_.workers > 0 || state_.schedules > 0 || state_.paused() ||
+                (state_.timers.size > 0 && knows_descendants());
   if (!needed) {
     ASPEN_TRY(const std::optional<Bytes> settings, object_.get(key(Table::configured)));
     needed = settings.has_value();
@@ -184,7 +185,7 @@ Result<Outcome> Board::add_jobs(const Submit& submit, WallNs tick) {
   if (submit.headers) {
     if (const Result<> valid = module::check_headers(*submit.headers); !valid) return Outcome{valid.error()};
   }
-  if (submit.rights && !asks_for_rights(submit.policy))
+  if (submit.rights && !asks_for_rights(submit.policy) && !knows_descendants())
     return Outcome{Error(Code::PROTOCOL, "a job with rights must require a worker that enforces them")};
   for (const JobRef& dependency : submit.after) {
     ASPEN_CHECK(module::check_name("job kind", dependency.kind));
@@ -213,7 +214,7 @@ Result<Outcome> Board::add_jobs(const Submit& submit, WallNs tick) {
     state_.unfinished_bytes += payload.size();
     if (!payload.empty()) ASPEN_CHECK(object_.put(key(Table::payload, sortable(job.id)), payload));
     ASPEN_CHECK(store_input(job, submit));
-    if (submit.rights) ASPEN_CHECK(store_rights(job, *submit.rights));
+    if (submit.rights) ASPEN_CHECK(store_rights(job, submit));
     ASPEN_CHECK(add_dependencies(job, submit.after));
     if (!job.ended() && job.dependencies == 0) ASPEN_CHECK(enqueue(job, job.not_before));
     if (job.status <= Status::delayed) ASPEN_CHECK(record_author(key(Table::job, sortable(job.id))));
@@ -333,6 +334,7 @@ Result<> Board::end(JobRow& job, Status status) {
     if (run && !run->caveat.empty()) job.error = with_caveat(job.error, run->caveat);
   }
   ASPEN_CHECK(release_active_id(job));
+  ASPEN_CHECK(release_own_hold(job));
   set_status(job, status);
   job.finished = object_.now();
   state_.unfinished_bytes -= job.payload_bytes;
@@ -415,12 +417,11 @@ Result<> Board::maintain() {
     if (first_time(state_.timers) > object_.now()) break;
     const uint64_t id = from_sortable(BytesView(first[0].key).substr(sizeof(uint64_t)));
     const std::string schedule = first[0].key.substr(2 * sizeof(uint64_t));
-    if (!schedule.starts_with(kScopeTimerMark)) {
+    if (schedule.starts_with(kScopeTimerMark)) {
+      ASPEN_CHECK(fire_owners_timer(first[0], false));
+    } else {
       ASPEN_CHECK(id != 0 ? fire(id) : fire_schedule(schedule));
-      continue;
     }
-    ASPEN_TRY(const ScopedJob scoped, take_scope_timer(first[0]));
-    ASPEN_CHECK(wind_down(scoped));
   }
   ASPEN_CHECK(serve_waiters());
   return purge_due();

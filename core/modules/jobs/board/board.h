@@ -60,6 +60,7 @@ class Board {
 
   // In owners.cc. disown() is false for other claims.
   Result<Outcome> own(ClaimId id, const OwnInScope* scope);
+  Result<Outcome> own(ClaimId id, const OwnUntil& request);
   Result<Outcome> run(const Stop& stop);
   Result<bool> disown(const Claim& claim);
 
@@ -82,6 +83,7 @@ class Board {
   // In schedules.cc.
   Result<Outcome> run(const SetSchedule& plan);
   Result<Outcome> run(const SetSerialSchedule& serial);
+  Result<Outcome> run(const SetScheduleWithRights& confined);
   Result<Outcome> run(const RemoveSchedule& remove);
 
  private:
@@ -177,7 +179,20 @@ class Board {
   // In owners.cc.
   Result<> wind_down(const ScopedJob& scoped);
   Result<> forget_scoped(const ScopedJob& scoped);
-  Result<ScopedJob> take_scope_timer(const kv::KeyRecord& timer);
+  // Of a scope, or of holds to release. With `erasing`, the kind has no jobs left.
+  Result<> fire_owners_timer(const kv::KeyRecord& timer, bool erasing);
+
+  // In holds.cc.
+  bool knows_descendants() const;
+  Result<> hold_for_child(const JobRow& job, const JobRef& child);
+  // Requires: its token has just been revoked.
+  Result<> hold_for_handler(const JobRow& job);
+  Result<> on_handler_returned(uint64_t token);
+  Result<> release_own_hold(const JobRow& job);
+  Result<> release_hold(JobRef job);
+  // As far as the entry has room. A timer does the rest.
+  Result<> release(Releases due);
+  Result<> release_later(const Releases& due);
 
   // In active_ids.cc.
   bool ends_runs() const;
@@ -188,9 +203,12 @@ class Board {
   Result<> release_active_id(const JobRow& job);
 
   // In rights.cc.
-  Result<> store_rights(JobRow& job, const Rights& rights);
+  Result<> store_rights(JobRow& job, const Submit& submit);
+  Result<std::optional<RightsRow>> read_rights(const JobRow& job);
   // Requires: the job has its attempt's token.
-  Result<std::optional<AttemptRights>> rights_for(const JobRow& job);
+  Result<std::optional<AttemptRights>> rights_for(const JobRow& job, const Open& offer);
+  // Puts the child's rights into `submit`. An error in the result is a refusal.
+  Result<std::optional<Error>> pass_rights(const JobRow& parent, const StartChild& child, Submit& submit);
 
   // In authors.cc. `row` is the key of a job or a schedule.
   Result<> record_author(const Bytes& row);

@@ -69,8 +69,7 @@ Result<bool> Board::erase() {
   const bool has_jobs = std::ranges::any_of(state_.counts, [](uint64_t jobs) { return jobs > 0; });
   while (!has_jobs && state_.schedules == 0 && state_.timers.size > 0 && has_room()) {
     ASPEN_TRY(const auto first, peek(state_.timers, Table::timer, 1));
-    ASPEN_TRY(const ScopedJob scoped, take_scope_timer(first[0]));
-    ASPEN_CHECK(forget_scoped(scoped));
+    ASPEN_CHECK(fire_owners_timer(first[0], true));
   }
   if (keeps_work()) ASPEN_CHECK(object_.erase(key(Table::configured)));
   ASPEN_CHECK(save());

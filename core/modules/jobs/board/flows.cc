@@ -166,6 +166,8 @@ Result<Outcome> Board::add_child(JobRow& job, const StartChild& child) {
   ASPEN_TRY(InputRow input, read_input(job));
   Submit submit{{child.payload.data}, child.payload.json, child.policy};
   if (!input.headers.empty()) submit.headers.emplace(std::move(input.headers));
+  ASPEN_TRY(std::optional<Error> refusal, pass_rights(job, child, submit));
+  if (refusal) return Outcome{std::move(refusal)};
   ASPEN_TRY(Board * board, board_of(child.kind));
   ASPEN_TRY(Outcome added, board->add_jobs(submit, 0));
   if (added.refusal) return added;
@@ -178,6 +180,7 @@ Result<> Board::adopt_child(JobRow& job, Board& board, JobRow child) {
   const Bytes dependent = board.key(Table::dependent, sortable(child.id) + sortable(child.dependents++));
   ASPEN_CHECK(board.object_.put(dependent, codec::encode(JobRef{kind_, job.id})));
   ASPEN_CHECK(board.store(child));
+  ASPEN_CHECK(hold_for_child(job, {board.kind_, child.id}));
 
   ASPEN_TRY(FlowRow flow, read_flow(job));
   ++flow.children;
@@ -199,7 +202,9 @@ Result<> Board::apply(JobRow& job, const RejoinChild& rejoin, Entry& entry) {
   if (child && !child->ended()) return adopt_child(job, *board, *std::move(child));
   if (rejoin.instead && (!child || child->status != Status::succeeded)) {
     entry.value = {};
-    return apply(job, StartChild{rejoin.child.kind, rejoin.instead->payload, rejoin.instead->policy}, entry);
+    StartChild again = *rejoin.instead;
+    again.kind = rejoin.child.kind;
+    return apply(job, again, entry);
   }
   if (child) return post_outcome(job, id, outcome_of(id, *child));
   entry.set_error(no_such_job(rejoin.child));

@@ -43,8 +43,10 @@ Result<std::string> Board::find_obstacle(const JobRow& job) {
 Result<Outcome> Board::run(const Retry& retry) {
   ASPEN_TRY(std::optional<JobRow> job, find(retry.id));
   if (!job) return Outcome{no_such_job({kind_, retry.id})};
-  ASPEN_TRY(const std::optional<AttemptRights> rights, rights_for(*job));
-  if (rights && !may_retry(author_, rights->row) && !ASPEN_MUTANT("job-retry-borrows-rights")) {
+  ASPEN_TRY(const std::optional<RightsRow> rights, read_rights(*job));
+  const bool states_rights = rights && asks_for_rights(job->policy);
+  if (states_rights) bytes_ += kExtraRowBytes + rights->rights.bytes();
+  if (states_rights && !may_retry(author_, *rights) && !ASPEN_MUTANT("job-retry-borrows-rights")) {
     return Outcome{Error(Code::PERMISSION_DENIED,
                          fmt::format("job {} has its submitter's rights; retry it with that ticket or one "
                                      "that it was made from, or submit a new job",

@@ -49,6 +49,8 @@ void fail_stranded_jobs(kv::DamagedRows& rows) {
   const std::vector<std::string> kinds = names_in(rows, module::system_key(module::Area::job, {}));
   auto notices = find_notices(rows, kinds);
   for (const std::string& kind : kinds) {
+    // A hold whose release is lost would keep an owner waiting for ever.
+    for (const Table table : {Table::holds, Table::handler}) rows.erase_all(row_key(kind, table));
     std::set<uint64_t> bereft_parents;
     rows.scan(row_key(kind, Table::flow), [&](const Bytes& rest, const Bytes& /*value*/) {
       const uint64_t id = from_sortable(rest);
@@ -90,11 +92,17 @@ class KindMender {
                [this](const Bytes& /*id*/, const Bytes& value) { mend(decode_row<JobRow>(rows_, value)); });
     if (!parts_.empty()) state_.last_id = std::max(state_.last_id, parts_.rbegin()->first);
     rows_.scan(schedule_key(kind_, {}), [this](const Bytes& name, const Bytes& value) {
+      const Bytes rights = key(Table::schedule_rights, name);
+      if (rows_.is_hit(rights) && !rows_.get(rights) && knows_descendants()) {  // its jobs might get too much
+        rows_.report(fmt::format("schedule {} of job kind {}", name, kind_));
+        return rows_.erase(schedule_key(kind_, name));
+      }
       ++state_.schedules;
       if (const WallNs next = decode_row<ScheduleRow>(rows_, value).next; next != 0)
         push(state_.timers, Table::timer, timed(next, 0) + name);
     });
     erase_unless_in(key(Table::serial), schedule_key(kind_, {}));
+    erase_unless_in(key(Table::schedule_rights), schedule_key(kind_, {}));
     for (const Bytes& work : {key(Table::job), schedule_key(kind_, {})})
       erase_unless_in(module::author_key(work), work);
     return codec::encode(state_);
@@ -102,6 +110,8 @@ class KindMender {
 
  private:
   Bytes key(Table table, BytesView rest = {}) const { return row_key(kind_, table, rest); }
+
+  bool knows_descendants() const { return rows_.cluster_version() >= kv::kClusterVersionDescendants; }
 
   void push(Line& line, Table table, const Bytes& rest, BytesView value = {}) {
     line.add(rest);

@@ -13,6 +13,10 @@ Bytes name_of(ClaimId claim) {
   return sortable(claim.lease) + sortable(claim.number);
 }
 
+Bytes timer_of(WallNs time, ClaimId claim) {
+  return timed(time, 0) + kScopeTimerMark + name_of(claim);
+}
+
 }  // namespace
 
 Result<Outcome> Board::own(ClaimId id, const OwnInScope* scope) {
@@ -25,13 +29,32 @@ Result<Outcome> Board::own(ClaimId id, const OwnInScope* scope) {
   const JobRef next{kind_, last_id() + 1};
   ASPEN_CHECK(object_.grant(
       id, scope != nullptr ? codec::encode(ScopedJob{next.id, *scope, id}) : codec::encode(next)));
-  if (scope != nullptr && module::is_inner_scope(scope->path))
+  if (scope != nullptr && knows_descendants()) {
+    ASPEN_CHECK(object_.sibling({}).put(module::jobs_in(scope->path).start + name_of(id), {}));
+  } else if (scope != nullptr && module::is_inner_scope(scope->path)) {
     ASPEN_CHECK(object_.sibling({}).put(module::scope_work_key(scope->path, name_of(id)), {}));
+  }
   return Outcome{.first_id = next.id};
+}
+
+Result<Outcome> Board::own(ClaimId id, const OwnUntil& request) {
+  ASPEN_TRY(const Outcome outcome, own(id, &request.scope));
+  if (ASPEN_MUTANT("scope-deadline-needs-owner")) return outcome;
+  const WallNs deadline = object_.now() + request.time_left;
+  ASPEN_CHECK(object_.grant(id, codec::encode(ScopedJob{outcome.first_id, request.scope, id, 0, deadline})));
+  const ScopedJob overdue{outcome.first_id, {request.scope.path, request.overdue}, id, deadline};
+  ASPEN_CHECK(push(state_.timers, Table::timer, timer_of(deadline, id), codec::encode(overdue)));
+  return outcome;
 }
 
 Result<bool> Board::disown(const Claim& claim) {
   if (Result<ScopedJob> scoped = codec::decode<ScopedJob>(claim.data, "claim")) {
+    if (scoped->deadline) {
+      const Bytes timer = timer_of(*scoped->deadline, scoped->claim);
+      ASPEN_TRY(const std::optional<Bytes> pending, object_.get(key(Table::timer, timer)));
+      if (!pending || *scoped->deadline <= object_.now()) return true;  // that timer ends the job
+      ASPEN_CHECK(remove(state_.timers, Table::timer, timer));
+    }
     scoped->released = object_.now();
     ASPEN_CHECK(wind_down(*scoped));
     return true;
@@ -52,36 +75,46 @@ Result<> Board::wind_down(const ScopedJob& scoped) {
                !ASPEN_MUTANT("scope-job-ends-before-inner");
   if (!waits && !ASPEN_MUTANT("scope-job-outlives-owner")) {
     ASPEN_TRY(const Outcome stopped, run(Stop{scoped.id, scoped.scope.cause}));
-    waits = stopped.changed && module::is_inner_scope(path) && waited < 2 * module::kInnerTime;
+    const bool is_awaited = module::is_inner_scope(path) || knows_descendants();
+    waits = stopped.changed && is_awaited && waited < 2 * module::kInnerTime;
   }
   if (!waits) return forget_scoped(scoped);
   const WallNs next = object_.now() + std::clamp(waited / 4, kLookPauseMin, kLookPauseMax);
-  return push(state_.timers, Table::timer, timed(next, 0) + kScopeTimerMark + name_of(scoped.claim),
-              codec::encode(scoped));
+  return push(state_.timers, Table::timer, timer_of(next, scoped.claim), codec::encode(scoped));
 }
 
 Result<> Board::forget_scoped(const ScopedJob& scoped) {
+  if (knows_descendants())
+    ASPEN_CHECK(object_.sibling({}).erase(module::jobs_in(scoped.scope.path).start + name_of(scoped.claim)));
   if (!module::is_inner_scope(scoped.scope.path)) return {};
   return object_.sibling({}).erase(module::scope_work_key(scoped.scope.path, name_of(scoped.claim)));
 }
 
-Result<ScopedJob> Board::take_scope_timer(const kv::KeyRecord& timer) {
+Result<> Board::fire_owners_timer(const kv::KeyRecord& timer, bool erasing) {
   ASPEN_CHECK(remove(state_.timers, Table::timer, timer.key));
-  return codec::decode<ScopedJob>(timer.record.value, "timer of a scope");
+  ASPEN_TRY(OwnersTimer due, codec::decode<OwnersTimer>(timer.record.value, "timer of a scope"));
+  if (auto* releases = std::get_if<Releases>(&due)) return release(std::move(*releases));
+  auto& scoped = std::get<ScopedJob>(due);
+  if (erasing) return forget_scoped(scoped);
+  // Only the pauses count as waiting, so a leap of the cluster's time cuts no wait short.
+  if (knows_descendants() && !ASPEN_MUTANT("scope-leap-ends-wait"))
+    scoped.released += object_.now() - static_cast<WallNs>(from_sortable(timer.key));
+  return wind_down(scoped);
 }
 
 // A cancelled job has no result, so that field keeps the token of the attempt that it had.
 Result<Outcome> Board::run(const Stop& stop) {
   ASPEN_TRY(std::optional<JobRow> job, find(stop.id));
-  if (!job) return Outcome{.first_id = stop.id};
-  if (!job->ended() && !job->cancelling && !job->compensating) {
+  if (job && !job->ended() && !job->cancelling && !job->compensating) {
     job->error = fmt::format("{}, because {}", kCancelledCause, stop.cause);
     job->result = {job->token != 0 ? sortable(job->token) : Bytes()};
     ASPEN_CHECK(cancel(*job));
   }
-  if (!job->ended()) return Outcome{.changed = true};
-  bool runs = false;
-  if (job->status == Status::cancelled && job->result.data.size() == sizeof(uint64_t)) {
+  if (job && !job->ended()) return Outcome{.changed = true};
+  ASPEN_TRY(const std::optional<Bytes> held, object_.get(holds_key({kind_, stop.id})));
+  bool runs = held.has_value();
+  if (!knows_descendants() && job && job->status == Status::cancelled &&
+      job->result.data.size() == sizeof(uint64_t)) {
     ASPEN_TRY(const WorkerRow* worker, find_worker(job->worker));
     runs = worker != nullptr && worker->revoked.contains(from_sortable(job->result.data));
   }

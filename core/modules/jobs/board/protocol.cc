@@ -18,12 +18,13 @@ size_t bytes_of(const std::vector<Bytes>& all) {
   return bytes;
 }
 
-const SetSchedule* schedule_in(const Operation& operation) {
-  const auto* serial = std::get_if<SetSerialSchedule>(&operation);
-  return serial != nullptr ? &serial->plan : std::get_if<SetSchedule>(&operation);
-}
-
 }  // namespace
+
+const SetSchedule* schedule_in(const Operation& operation) {
+  if (const auto* serial = std::get_if<SetSerialSchedule>(&operation)) return &serial->plan;
+  if (const auto* confined = std::get_if<SetScheduleWithRights>(&operation)) return &confined->plan;
+  return std::get_if<SetSchedule>(&operation);
+}
 
 Result<JobRef> JobRef::parse(std::string_view text) {
   const size_t slash = text.rfind('/');
@@ -54,8 +55,7 @@ std::string JobRef::to_string() const {
   return fmt::format("{}/{}", kind, id);
 }
 
-void detach_details(std::vector<Delivery>& deliveries, DeliveredHeaders& headers, DeliveredTerms& terms,
-                    DeliveredRights& rights) {
+void DeliveryDetails::detach(std::vector<Delivery>& deliveries) {
   for (Delivery& delivery : deliveries) {
     if (!headers && (delivery.terms || delivery.rights || !delivery.headers.empty())) headers.emplace();
     if (!delivery.headers.empty()) headers->push_back({delivery.receipt.token, std::move(delivery.headers)});
@@ -64,11 +64,11 @@ void detach_details(std::vector<Delivery>& deliveries, DeliveredHeaders& headers
     if (!delivery.rights) continue;
     if (!rights) rights.emplace();
     rights->push_back(*delivery.rights);
+    if (delivery.rights->inherited) (heirs ? *heirs : heirs.emplace()).push_back(delivery.receipt.token);
   }
 }
 
-void attach_details(DeliveredHeaders& headers, const DeliveredTerms& terms, const DeliveredRights& rights,
-                    std::vector<Delivery>& deliveries) {
+void DeliveryDetails::attach(std::vector<Delivery>& deliveries) {
   if (!headers) return;
   for (Delivery& delivery : deliveries) {
     const auto found = std::ranges::find(*headers, delivery.receipt.token, &AttemptHeaders::token);
@@ -78,7 +78,9 @@ void attach_details(DeliveredHeaders& headers, const DeliveredTerms& terms, cons
     if (own != terms->end()) delivery.terms = *own;
     if (!rights) continue;
     const auto granted = std::ranges::find(*rights, delivery.receipt.token, &AttemptRights::token);
-    if (granted != rights->end()) delivery.rights = *granted;
+    if (granted == rights->end()) continue;
+    delivery.rights = *granted;
+    delivery.rights->inherited = heirs && std::ranges::count(*heirs, delivery.receipt.token) > 0;
   }
 }
 
@@ -91,6 +93,7 @@ void Weight::add(const Change& change) {
   rows += change.effect ? kOperationRows : 1;
   bytes += change.entry.value.data.size();
   header_bytes += change.entry.scope.size() + change.entry.key.size() + change.entry.text.size();
+  if (const Rights* rights = change.child_rights()) header_bytes += rights->bytes();
   if (!change.effect) return;
   if (const auto* child = std::get_if<StartChild>(&*change.effect)) {
     rows += kSpawnRows;
@@ -162,6 +165,8 @@ bool is_producer(const Operation& operation) {
 }
 
 bool needs_author(const Operation& operation) {
+  if (const auto* advance = std::get_if<Advance>(&operation))
+    return std::ranges::any_of(advance->changes, &Change::child_rights);
   const auto* submit = std::get_if<Submit>(&operation);
   if (submit == nullptr) return schedule_in(operation) != nullptr || std::holds_alternative<Retry>(operation);
   return submit->delay > 0 || !submit->after.empty() || submit->rights;

@@ -35,13 +35,21 @@ struct Submit {
   std::set<JobRef> after = {};
   codec::Added<module::Headers> headers = {};  // of each job
   codec::Added<Address> address = {};
-  codec::Added<Rights> rights = {};  // of each job; the policy then has kRightsTag
+  codec::Added<Rights> rights = {};             // of each job; inherited, unless the policy has kRightsTag
+  codec::Added<module::Author> submitter = {};  // of those rights, if a member submits for another
 
   // An empty address may only hold its place before the rights.
   bool is_addressed() const {
     return address && !(rights && address->active_id.empty() && address->signal.empty());
   }
+  // Also adds the fields that come before them.
+  void set_rights(Rights given) {
+    if (!headers) headers.emplace();
+    if (!address) address.emplace();
+    rights.emplace(std::move(given));
+  }
   uint32_t version_needed() const {
+    if (submitter || (rights && !asks_for_rights(policy))) return kv::kClusterVersionDescendants;
     if (rights) return kClusterVersionRights;
     return address ? kv::kClusterVersionRunEndings : 0;
   }
@@ -55,6 +63,7 @@ struct Submit {
     field("headers", self.headers, {.count = module::kHeadersMax});
     field("address", self.address);
     field("rights", self.rights);
+    field("submitter", self.submitter);
   }
 };
 
@@ -179,7 +188,7 @@ struct Terminate {
 };
 
 // A Cancel with a cause, which can be repeated to learn how far it is. Its outcome has `first_id` once the
-// job has ended, and is `changed` until the handler has returned too.
+// job has ended, and is `changed` until its handlers and descendants have ended too.
 struct Stop {
   static constexpr uint64_t kKind = 65;
   uint64_t id = 0;
@@ -222,6 +231,20 @@ struct SetSerialSchedule {
   SetSchedule plan = {};
 
   static void fields(auto& self, auto& field) { SetSchedule::fields(self.plan, field); }
+};
+
+// Sets a schedule whose jobs have these rights, as in a Submit.
+struct SetScheduleWithRights {
+  static constexpr uint64_t kKind = 81;
+  SetSchedule plan = {};
+  bool is_serial = false;
+  Rights rights = {};
+
+  static void fields(auto& self, auto& field) {
+    SetSchedule::fields(self.plan, field);
+    field("is_serial", self.is_serial);
+    field("rights", self.rights);
+  }
 };
 
 // The kind's settings. 0 leaves one unchanged.
@@ -346,7 +369,7 @@ using Suspension = std::variant<Awaiting, Diverged, Continued, Parked>;
 
 using Operation = std::variant<Submit, Take, Withdraw, Report, Record, Finish, Cancel, SetSchedule,
                                RemoveSchedule, Retry, Pause, Purge, Signal, Receive, Spawn, Advance, Accuse,
-                               Configure, SetSerialSchedule, Terminate, Stop>;
+                               Configure, SetSerialSchedule, Terminate, Stop, SetScheduleWithRights>;
 
 struct Batch {
   static constexpr uint64_t kKind = 10;
@@ -354,6 +377,9 @@ struct Batch {
   bool atomic = false;  // a refused operation fails the step, and with it the transaction
   codec::Added<module::Author> author = {};  // the leader's word, if an operation needs_author()
 
+  uint32_t version_needed() const {
+    return author && author->tickets.size() > limits::kGrantChainMax ? kv::kClusterVersionDescendants : 0;
+  }
   static void fields(auto& self, auto& field) {
     field("operations", self.operations, {.count = kBatchJobsMax});
     field("atomic", self.atomic);
@@ -402,6 +428,20 @@ struct OwnInScope {
   }
 };
 
+// The same, but the job also ends after `time_left`, with the cause `overdue`.
+struct OwnUntil {
+  static constexpr uint64_t kKind = 82;
+  OwnInScope scope = {};
+  DurationNs time_left = 0;
+  std::string overdue = {};
+
+  static void fields(auto& self, auto& field) {
+    field("scope", self.scope);
+    field("time_left", self.time_left, kDurationBounds);
+    field("overdue", self.overdue, {.max = kCauseBytesMax, .text = true});
+  }
+};
+
 // The data of such a claim, and then of the timers by which its job is ended.
 struct ScopedJob {
   static constexpr uint64_t kKind = 67;
@@ -409,16 +449,18 @@ struct ScopedJob {
   OwnInScope scope = {};
   ClaimId claim = {};
   WallNs released = 0;
+  codec::Added<WallNs> deadline = {};
 
   static void fields(auto& self, auto& field) {
     field("id", self.id);
     field("scope", self.scope);
     field("claim", self.claim);
     field("released", self.released);
+    field("deadline", self.deadline);
   }
 };
 
-using Request = std::variant<Batch, Open, Own, OwnInScope>;
+using Request = std::variant<Batch, Open, Own, OwnInScope, OwnUntil>;
 
 struct Delivery {
   Receipt receipt = {};
@@ -428,7 +470,7 @@ struct Delivery {
   bool compensating = false;
   WallNs tick = 0;
   DurationNs retention = 0;
-  module::Headers headers = {};     // not a field, because a delivery is inline: see DeliveredHeaders
+  module::Headers headers = {};     // not a field, because a delivery is inline: see DeliveryDetails
   std::optional<Terms> terms = {};  // likewise
   std::optional<AttemptRights> rights = {};
 
@@ -453,31 +495,35 @@ struct AttemptHeaders {
   }
 };
 
-// The headers of a message's deliveries, at its end. Absent unless one has some.
-using DeliveredHeaders = codec::Added<std::vector<AttemptHeaders>>;
-using DeliveredTerms = codec::Added<std::vector<Terms>>;
-using DeliveredRights = codec::Added<std::vector<AttemptRights>>;
-// Before the message is encoded, and after it is decoded.
-void detach_details(std::vector<Delivery>& deliveries, DeliveredHeaders& headers, DeliveredTerms& terms,
-                    DeliveredRights& rights);
-void attach_details(DeliveredHeaders& headers, const DeliveredTerms& terms, const DeliveredRights& rights,
-                    std::vector<Delivery>& deliveries);
+// What was added to the deliveries of a message, at its end. Each list is absent unless it is needed.
+struct DeliveryDetails {
+  codec::Added<std::vector<AttemptHeaders>> headers = {};
+  codec::Added<std::vector<Terms>> terms = {};
+  codec::Added<std::vector<AttemptRights>> rights = {};
+  codec::Added<std::vector<uint64_t>> heirs = {};  // the tokens whose rights are inherited
+
+  // Before the message is encoded, and after it is decoded.
+  void detach(std::vector<Delivery>& deliveries);
+  void attach(std::vector<Delivery>& deliveries);
+  static void fields(auto& self, auto& field, size_t count_max) {
+    field("headers", self.headers, {.count = count_max});
+    field("terms", self.terms, {.count = count_max});
+    field("rights", self.rights, {.count = count_max});
+    field("heirs", self.heirs, {.count = count_max});
+  }
+};
 
 // The data of a waiter's claim once it has been served.
 struct Grant {
   static constexpr uint64_t kKind = 12;
   ClaimId worker = {};
   std::vector<Delivery> deliveries = {};
-  DeliveredHeaders headers = {};
-  DeliveredTerms terms = {};
-  DeliveredRights rights = {};
+  DeliveryDetails details = {};
 
   static void fields(auto& self, auto& field) {
     field("worker", self.worker);
     field("deliveries", self.deliveries, {.count = kBatchJobsMax});
-    field("headers", self.headers, {.count = kBatchJobsMax});
-    field("terms", self.terms, {.count = kBatchJobsMax});
-    field("rights", self.rights, {.count = kBatchJobsMax});
+    DeliveryDetails::fields(self.details, field, kBatchJobsMax);
   }
 };
 
@@ -502,15 +548,11 @@ struct Outcome {
 struct Reply {
   static constexpr uint64_t kKind = 13;
   std::vector<Outcome> outcomes = {};
-  DeliveredHeaders headers = {};
-  DeliveredTerms terms = {};
-  DeliveredRights rights = {};
+  DeliveryDetails details = {};
 
   static void fields(auto& self, auto& field) {
     field("outcomes", self.outcomes, {.count = kBatchJobsMax});
-    field("headers", self.headers, {.count = 2 * kBatchJobsMax});
-    field("terms", self.terms, {.count = 2 * kBatchJobsMax});
-    field("rights", self.rights, {.count = 2 * kBatchJobsMax});
+    DeliveryDetails::fields(self.details, field, 2 * kBatchJobsMax);
   }
 };
 
@@ -530,6 +572,8 @@ struct Weight {
   bool fits() const;
 };
 
+// Null unless it sets a schedule.
+const SetSchedule* schedule_in(const Operation& operation);
 // Whether it adds work, and so is refused on a full disk.
 bool is_producer(const Operation& operation);
 // Whether it sets a schedule, or submits jobs with a delay, dependencies or rights.

@@ -11,32 +11,35 @@
 namespace aspen::coord::board {
 
 enum class Table : char {
-  age = 'a',         // when its retention began, id: empty
-  blob = 'b',        // the same, of a job whose result is a blob: KeptRow
-  cut = 'c',         // the CutRow
-  dependent = 'd',   // id, number: the JobRef that waits for the job
-  expiry = 'e',      // time, id: empty, or a KeptRow if the job was deleted early
-  failure = 'f',     // id, the attempt modulo kFailuresMax: FailureRow
-  put_off = 'g',     // id: its key in `age`, if that is not at JobRow::not_before
-  history = 'h',     // id, a step's key: HistoryRow (flow_rows.h)
-  input = 'i',       // id: InputRow
-  job = 'j',         // id: JobRow
-  dedup = 'k',       // deduplication id: id
-  log = 'l',         // id, number: LogRow
-  configured = 'm',  // the Configure
-  needed = 'n',      // id, a job's name: the JobRef that may read the result until it has ended
-  serial = 'o',      // name of a schedule whose jobs do not overlap: empty
-  payload = 'p',     // id: the bytes
-  rights = 'q',      // id: RightsRow
-  ready = 'r',       // lane, position: id, and from cluster version 5 the time
-  step = 's',        // id, key: StepRow
-  timer = 't',       // time, id, and for id 0 the name of a schedule: empty
-  diverged = 'u',    // id of a paused workflow: empty
-  revoked = 'v',     // id of a job that a revocation has cancelled: empty
-  flow = 'w',        // id, and what flow_rows.h lists
-  erased = 'x',      // the State that an erased kind continues from, so that no id or token is used twice
-  active = 'y',      // active id: the id of the unfinished job that has it
-  active_id = 'z',   // id: the active id that it was submitted with
+  handler = 'A',          // token of a revoked attempt whose handler has not returned: the job's id
+  holds = 'H',            // id: HoldsRow
+  schedule_rights = 'S',  // name of a schedule: RightsRow
+  age = 'a',              // when its retention began, id: empty
+  blob = 'b',             // the same, of a job whose result is a blob: KeptRow
+  cut = 'c',              // the CutRow
+  dependent = 'd',        // id, number: the JobRef that waits for the job
+  expiry = 'e',           // time, id: empty, or a KeptRow if the job was deleted early
+  failure = 'f',          // id, the attempt modulo kFailuresMax: FailureRow
+  put_off = 'g',          // id: its key in `age`, if that is not at JobRow::not_before
+  history = 'h',          // id, a step's key: HistoryRow (flow_rows.h)
+  input = 'i',            // id: InputRow
+  job = 'j',              // id: JobRow
+  dedup = 'k',            // deduplication id: id
+  log = 'l',              // id, number: LogRow
+  configured = 'm',       // the Configure
+  needed = 'n',           // id, a job's name: the JobRef that may read the result until it has ended
+  serial = 'o',           // name of a schedule whose jobs do not overlap: empty
+  payload = 'p',          // id: the bytes
+  rights = 'q',           // id: RightsRow
+  ready = 'r',            // lane, position: id, and from cluster version 5 the time
+  step = 's',             // id, key: StepRow
+  timer = 't',            // time, id, and for id 0 the name of a schedule: empty
+  diverged = 'u',         // id of a paused workflow: empty
+  revoked = 'v',          // id of a job that a revocation has cancelled: empty
+  flow = 'w',             // id, and what flow_rows.h lists
+  erased = 'x',     // the State that an erased kind continues from, so that no id or token is used twice
+  active = 'y',     // active id: the id of the unfinished job that has it
+  active_id = 'z',  // id: the active id that it was submitted with
 };
 
 Bytes row_key(std::string_view kind, Table table, BytesView rest = {});
@@ -54,7 +57,8 @@ inline constexpr std::string_view kCaveatMark = "; not compensated: ";
 inline constexpr std::string_view kRevokedCause = "the ticket that submitted it was revoked";
 inline constexpr std::string_view kWorkerLostCause = "its worker ended or lost its lease";
 inline constexpr std::string_view kCancelledCause = "it was cancelled";  // a Stop adds why
-inline constexpr char kScopeTimerMark = '\0';  // in place of a schedule's name, before a claim: ScopedJob
+inline constexpr char kScopeTimerMark =
+    '\0';  // in place of a schedule's name, before a claim or a number: OwnersTimer
 inline constexpr std::string_view kTerminatedMark = "it was terminated";  // how its error begins
 inline constexpr uint64_t kExtraRowBytes = 128;  // what a row adds to JobRow::extra_bytes, beside its value
 
@@ -138,6 +142,37 @@ struct JobRow {
     field("blob", self.blob, kTextBounds);
   }
 };
+
+// What a job's owners still wait for (holds.cc). It is independent of the JobRow.
+struct HoldsRow {
+  static constexpr uint64_t kKind = 84;
+  uint64_t holds = 0;
+  bool holds_itself = false;  // one of them is that it is an unfinished child
+  std::optional<JobRef> parent = {};
+
+  static void fields(auto& self, auto& field) {
+    field("holds", self.holds, {.min = 1});
+    field("holds_itself", self.holds_itself);
+    field("parent", self.parent);
+  }
+};
+
+inline Bytes holds_key(const JobRef& job) {
+  return row_key(job.kind, Table::holds, sortable(job.id));
+}
+
+struct Releases {
+  static constexpr uint64_t kKind = 85;
+  std::vector<uint64_t> tokens = {};  // of handlers
+  std::optional<JobRef> job = {};     // that has one hold less
+
+  static void fields(auto& self, auto& field) {
+    field("tokens", self.tokens, {.count = 2 * kBatchJobsMax});
+    field("job", self.job);
+  }
+};
+
+using OwnersTimer = std::variant<ScopedJob, Releases>;
 
 // What is needed of a finished job until its retention ends, even without its JobRow.
 struct KeptRow {

@@ -15,7 +15,7 @@ Result<Reply> run_batch(Object& object, Board& board, const Batch& batch) {
     if (!weight.add(operation)) return fail(Code::LIMIT_EXCEEDED, "the batch of job operations is too large");
     ASPEN_TRY(Outcome outcome, std::visit([&board](const auto& one) { return board.run(one); }, operation));
     if (batch.atomic && outcome.refusal) return std::unexpected(*outcome.refusal);
-    detach_details(outcome.deliveries, reply.headers, reply.terms, reply.rights);
+    reply.details.detach(outcome.deliveries);
     reply.outcomes.push_back(std::move(outcome));
   }
   ASPEN_CHECK(board.maintain());
@@ -36,6 +36,8 @@ Result<Bytes> apply_request(Object& object, const Step& step) {
   Reply reply;
   if (const auto* batch = std::get_if<Batch>(&request)) {
     ASPEN_TRY(reply, run_batch(object, board, *batch));
+  } else if (const auto* until = std::get_if<OwnUntil>(&request)) {
+    ASPEN_TRY(reply.outcomes.emplace_back(), board.own(step.claim, *until));
   } else if (!std::holds_alternative<Open>(request)) {
     ASPEN_TRY(reply.outcomes.emplace_back(), board.own(step.claim, std::get_if<OwnInScope>(&request)));
     return codec::encode(reply);
@@ -82,7 +84,38 @@ Result<> authorize_effects(const crypto::Membership& who, const Advance& advance
       ASPEN_CHECK(who.require(crypto::Permission::job, *kind));
     if (const auto* call = std::get_if<OpenCall>(&*change.effect))
       ASPEN_CHECK(who.require(crypto::Permission::daemon, call->actor));
+    if (const Rights* rights = change.child_rights()) ASPEN_CHECK(module::authorize_work(who, *rights));
   }
+  return {};
+}
+
+// With these, it could give another's job a child or a new payload, which would have that job's rights.
+bool acts_as_workflow(const Operation& operation) {
+  const auto* finish = std::get_if<Finish>(&operation);
+  return std::holds_alternative<Spawn>(operation) || std::holds_alternative<Advance>(operation) ||
+         (finish != nullptr && finish->ending == Ending::sleep);
+}
+
+std::unexpected<Error> runs_no_workflows() {
+  return fail(Code::PERMISSION_DENIED,
+              "the ticket of a job with rights runs no workflows; submit them to a worker outside the job");
+}
+
+Result<> authorize_operation(const crypto::Membership& who, const Operation& operation) {
+  if (who.heritage && acts_as_workflow(operation) && !ASPEN_MUTANT("job-ticket-runs-workflows"))
+    return runs_no_workflows();
+  if (const auto* spawn = std::get_if<Spawn>(&operation))
+    return who.require(crypto::Permission::job, spawn->kind);
+  if (const auto* advance = std::get_if<Advance>(&operation)) return authorize_effects(who, *advance);
+  if (const auto* confined = std::get_if<SetScheduleWithRights>(&operation))
+    return module::authorize_work(who, confined->rights);
+  if (schedule_in(operation) != nullptr) return module::authorize_work(who, std::nullopt);
+  const auto* submit = std::get_if<Submit>(&operation);
+  if (submit == nullptr) return {};
+  if (submit->submitter) return fail(Code::PERMISSION_DENIED, "only a member submits a job for another");
+  if (!ASPEN_MUTANT("job-rights-unchecked")) ASPEN_CHECK(module::authorize_work(who, submit->rights));
+  for (const JobRef& dependency : submit->after)
+    ASPEN_CHECK(who.require(crypto::Permission::job, dependency.kind));
   return {};
 }
 
@@ -114,19 +147,12 @@ const Rules kJobBoardRules{board::apply_request, board::on_abandoned, board::on_
                            board::is_empty_kind, board::shrink_kind,  &board::kMending};
 
 Result<> authorize_dependencies(const crypto::Membership& who, const Step& step) {
-  if (who.allow.empty() && who.scope.empty() && who.roles != 0) return {};
-  const auto batch = codec::decode<board::Batch>(step.body, "job step").value_or(board::Batch{});
-  for (const board::Operation& operation : batch.operations) {
-    if (const auto* spawn = std::get_if<board::Spawn>(&operation))
-      ASPEN_CHECK(who.require(crypto::Permission::job, spawn->kind));
-    if (const auto* advance = std::get_if<board::Advance>(&operation))
-      ASPEN_CHECK(board::authorize_effects(who, *advance));
-    const auto* submit = std::get_if<board::Submit>(&operation);
-    if (submit == nullptr) continue;
-    if (submit->rights && !ASPEN_MUTANT("job-rights-unchecked"))
-      ASPEN_CHECK(board::require_rights(who, *submit->rights, who.store, "submitter's"));
-    for (const board::JobRef& dependency : submit->after)
-      ASPEN_CHECK(who.require(crypto::Permission::job, dependency.kind));
+  const auto request = codec::decode<board::Request>(step.body, "job step").value_or(board::Batch{});
+  if (const auto* offer = std::get_if<board::Open>(&request);
+      offer != nullptr && offer->workflow && who.heritage)
+    return board::runs_no_workflows();
+  if (const auto* batch = std::get_if<board::Batch>(&request)) {
+    for (const board::Operation& one : batch->operations) ASPEN_CHECK(board::authorize_operation(who, one));
   }
   return {};
 }

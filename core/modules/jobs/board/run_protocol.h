@@ -6,7 +6,7 @@
 
 #include "core/kv/cluster_versions.h"
 #include "core/module/call_record.h"
-#include "core/modules/jobs/board/values.h"
+#include "core/modules/jobs/board/rights.h"
 
 namespace aspen::coord::board {
 
@@ -100,11 +100,13 @@ struct StartChild {
   std::string kind = {};
   Value payload = {};
   Policy policy = {};
+  codec::Added<Rights> rights = {};  // so it must be the last field of a message that has it inline
 
   static void fields(auto& self, auto& field) {
     field("child_kind", self.kind, kLabelBounds);
     field("payload", self.payload);
     field("policy", self.policy);
+    field("rights", self.rights);
   }
 };
 
@@ -194,6 +196,13 @@ struct Change {
 
   // Whether the board may write to the entry.
   bool has_answer() const { return has<StartChild>() || has<SendSignal>() || has<RejoinChild>(); }
+  // Null unless it may start a child that states some.
+  const Rights* child_rights() const {
+    const StartChild* child = effect ? std::get_if<StartChild>(&*effect) : nullptr;
+    if (has<RejoinChild>() && std::get<RejoinChild>(*effect).instead)
+      child = &*std::get<RejoinChild>(*effect).instead;
+    return child != nullptr && child->rights ? &*child->rights : nullptr;
+  }
   template <typename Kind>
   bool has() const {
     return effect && std::holds_alternative<Kind>(*effect);
@@ -228,6 +237,7 @@ struct Advance {
   std::vector<Wait> waits = {};
 
   uint32_t version_needed() const {
+    if (std::ranges::any_of(changes, &Change::child_rights)) return kv::kClusterVersionDescendants;
     const auto is_new = [](const Change& one) { return one.has<CloseSignals>() || one.has<RejoinChild>(); };
     return std::ranges::any_of(changes, is_new) ? kv::kClusterVersionRunEndings : 0;
   }

@@ -25,7 +25,7 @@ class RunsTest : public testing::Test {
   // Returns whether the job is an ordered run.
   bool take() {
     Reply reply = run_batch(Take{worker_, 1});
-    attach_details(reply.headers, reply.terms, reply.rights, reply.outcomes.at(0).deliveries);
+    reply.details.attach(reply.outcomes.at(0).deliveries);
     const Delivery& delivery = reply.outcomes.at(0).deliveries.at(0);
     receipt_ = delivery.receipt;
     return delivery.terms && delivery.terms->ordered;

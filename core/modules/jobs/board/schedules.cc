@@ -41,6 +41,7 @@ Result<Outcome> Board::run(const SetSchedule& plan) {
   const bool stopped = author_ && schedule.next == 0;
   ASPEN_CHECK(record_author(row));
   if (keeps_work()) ASPEN_CHECK(object_.erase(key(Table::serial, plan.name)));
+  if (knows_descendants()) ASPEN_CHECK(object_.erase(key(Table::schedule_rights, plan.name)));
   if (!same || stopped || (plan.every == 0 && schedule.next > object_.now()))
     ASPEN_CHECK(set_tick(schedule, tick_after(plan, object_.now(), object_.now())));
   ASPEN_CHECK(object_.put(row, codec::encode(schedule)));
@@ -50,6 +51,14 @@ Result<Outcome> Board::run(const SetSchedule& plan) {
 Result<Outcome> Board::run(const SetSerialSchedule& serial) {
   ASPEN_TRY(Outcome outcome, run(serial.plan));
   if (!outcome.refusal) ASPEN_CHECK(object_.put(key(Table::serial, serial.plan.name), {}));
+  return outcome;
+}
+
+Result<Outcome> Board::run(const SetScheduleWithRights& confined) {
+  ASPEN_TRY(Outcome outcome, confined.is_serial ? run(SetSerialSchedule{confined.plan}) : run(confined.plan));
+  const RightsRow row{confined.rights, author_.value_or(module::Author())};
+  if (!outcome.refusal)
+    ASPEN_CHECK(object_.put(key(Table::schedule_rights, confined.plan.name), codec::encode(row)));
   return outcome;
 }
 
@@ -63,6 +72,7 @@ Result<Outcome> Board::run(const RemoveSchedule& remove) {
   ASPEN_CHECK(object_.erase(row));
   ASPEN_CHECK(erase_author(row));
   if (keeps_work()) ASPEN_CHECK(object_.erase(key(Table::serial, remove.name)));
+  if (knows_descendants()) ASPEN_CHECK(object_.erase(key(Table::schedule_rights, remove.name)));
   return Outcome();
 }
 
@@ -90,7 +100,13 @@ Result<> Board::fire_schedule(const std::string& name) {
   if (object_.over_quota()) {
     ++schedule->refused;
   } else if (!overlaps && (plan.missed != Missed::skip || (!overtaken && now - tick <= kTickLateness))) {
-    const Submit submit{{plan.payload.data}, plan.payload.json, plan.policy};
+    Submit submit{{plan.payload.data}, plan.payload.json, plan.policy};
+    ASPEN_TRY(std::optional<RightsRow> rights, read<RightsRow>(key(Table::schedule_rights, name)));
+    if (rights && !ASPEN_MUTANT("job-schedule-drops-rights")) {
+      bytes_ += rights->rights.bytes();
+      submit.rights.emplace(std::move(rights->rights));
+      submit.submitter.emplace(std::move(rights->submitter));
+    }
     if (overtaken && ASPEN_MUTANT("job-repeats-missed-tick")) ASPEN_CHECK(add_jobs(submit, tick));
     ASPEN_TRY(const Outcome outcome, add_jobs(submit, tick));
     if (outcome.refusal) {

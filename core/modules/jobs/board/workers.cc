@@ -68,7 +68,8 @@ Result<> Board::abandon(const Claim& claim) {
     ASPEN_CHECK(fail_attempt(job, std::string(kWorkerLostCause), true, false));
     ASPEN_CHECK(store(job));
   }
-  return {};
+  if (worker.revoked.empty() || !knows_descendants()) return {};
+  return release({.tokens = {worker.revoked.begin(), worker.revoked.end()}});
 }
 
 Result<> Board::remove_waiter(ClaimId id, bool releases) {
@@ -122,9 +123,9 @@ Result<Outcome> Board::deliver(const Take& take, WorkerRow& worker) {
       job.token = ++state_.last_number;
       job.worker = take.worker;
       job.node = worker.offer.node;
-      ASPEN_TRY(std::optional<AttemptRights> rights, rights_for(job));
+      ASPEN_TRY(std::optional<AttemptRights> rights, rights_for(job, worker.offer));
       // A workflow can replace its payload, and the new one would run with the submitter's rights.
-      job.workflow = worker.offer.workflow && !rights;
+      job.workflow = worker.offer.workflow && !(rights && asks_for_rights(job.policy));
       job.started = object_.now();
       if (job.policy.timeout != 0) ASPEN_CHECK(set_timer(job, object_.now() + job.policy.timeout));
       ASPEN_CHECK(store(job));
@@ -183,7 +184,7 @@ Result<> Board::serve_waiters() {
       if (worker != nullptr && lives && best_lane(*worker) != nullptr) {
         ASPEN_TRY(Outcome outcome, deliver(take, *worker));
         Grant grant{take.worker, std::move(outcome.deliveries)};
-        detach_details(grant.deliveries, grant.headers, grant.terms, grant.rights);
+        grant.details.detach(grant.deliveries);
         ASPEN_CHECK(object_.grant(claim.id, codec::encode(grant), true));
       } else if (!loaded) {
         workers_.erase(take.worker);  // unchanged, so it need not be saved
@@ -197,7 +198,7 @@ Result<> Board::serve_waiters() {
 Result<> Board::revoke(const JobRow& job) {
   ASPEN_TRY(WorkerRow * worker, find_worker(job.worker));
   if (worker == nullptr) return {};
-  worker->revoked.insert(job.token);
+  if (worker->revoked.insert(job.token).second) ASPEN_CHECK(hold_for_handler(job));
   object_.signal(claim_key(job.worker, object_.name()));
   return {};
 }
@@ -268,7 +269,8 @@ Result<Outcome> Board::run(const Finish& finish) {
     return Outcome{Error(Code::LIMIT_EXCEEDED, "a result of this size must be a blob")};
   }
   ASPEN_TRY(WorkerRow * worker, find_worker(finish.worker));
-  if (worker != nullptr) worker->revoked.erase(finish.receipt.token);
+  if (worker != nullptr && worker->revoked.erase(finish.receipt.token) > 0)
+    ASPEN_CHECK(on_handler_returned(finish.receipt.token));
   ASPEN_TRY(std::optional<JobRow> running, find_running(finish.receipt));
   if (!running) return fenced(name(finish.receipt.id));
   JobRow& job = *running;

@@ -122,6 +122,28 @@ std::string Command::key_name() const {
   }
 }
 
+Result<> Command::settle_rights(const crypto::Membership& ticket, std::string_view store) {
+  const std::optional<board::Rights> rights = options ? stated_rights(*options) : std::nullopt;
+  if (!rights) return {};
+  ASPEN_TRY(board::Policy policy, check_policy(*options));
+  ASPEN_CHECK(require_confinement(policy));
+  ASPEN_CHECK(module::require_rights(ticket, *rights, store, "workflow's worker's"));
+  ASPEN_TRY(const crypto::AllowList allow, module::allow_in_store(rights->allow, store));
+  options->allow.clear();
+  std::ranges::transform(allow, std::back_inserter(options->allow), crypto::format_allow);
+  return {};
+}
+
+board::StartChild Command::child(Value payload) const {
+  const HookOptions given = options.value_or(HookOptions());
+  board::StartChild start{name, std::move(payload), check_policy(given).value_or(board::Policy())};
+  if (std::optional<board::Rights> rights = stated_rights(given)) {
+    start.policy.tags.emplace(board::kRightsTag);
+    start.rights.emplace(*std::move(rights));
+  }
+  return start;
+}
+
 Result<> Command::check(const crypto::Membership& ticket) const {
   if (options) ASPEN_CHECK(check_policy(*options));
   ASPEN_CHECK(check_readable("the value", value.data, value.json));

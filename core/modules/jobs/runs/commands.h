@@ -86,6 +86,10 @@ struct Command {
   std::string key_name() const;
   // Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED, PERMISSION_DENIED. It does not check a call.
   Result<> check(const crypto::Membership& ticket) const;
+  // Checks the rights that a child states, and adds the store to its permissions. Errors: the same.
+  Result<> settle_rights(const crypto::Membership& ticket, std::string_view store);
+  // Requires: it starts a child, and both of those have passed.
+  board::StartChild child(Value payload) const;
 };
 
 struct Completion {

@@ -130,7 +130,7 @@ void Commitments::store(Issued& one, uint32_t turn) {
     append(one,
            {.kind = joins ? EntryKind::started : EntryKind::outcome,
             .debt = joins && command.compensable ? board::Debt::add : board::Debt::none},
-           board::StartChild{command.name, std::move(command.value), policy_in(command)});
+           command.child(std::move(command.value)));
   } else if (kind == CommandKind::send) {
     append(one, {.kind = EntryKind::outcome},
            board::SendSignal{*board::JobRef::parse(command.target), command.name, std::move(command.value)});
@@ -206,8 +206,7 @@ bool Commitments::rejoin(Issued& one, const std::string& child) {
   has_rerun_ = true;
   if (is_void) parts_.log.append({{.kind = EntryKind::note}, parts_.waits.take(mailbox).first});
   board::RejoinChild effect{board::JobRef::parse(child).value_or(board::JobRef())};
-  if (one.command.kind == CommandKind::child)
-    effect.instead.emplace(one.command.name, one.command.value, policy_in(one.command));
+  if (one.command.kind == CommandKind::child) effect.instead = one.command.child(one.command.value);
   const board::Debt debt = RunLog::debt_for(*one.record, one.command.compensable);
   parts_.log.require(append(one, {.kind = EntryKind::started, .debt = debt}, std::move(effect)));
   return true;

@@ -7,6 +7,7 @@
 #include "core/base/printable.h"
 #include "core/modules/jobs/job_scan.h"
 #include "core/modules/jobs/limits.h"
+#include "core/modules/jobs/policy.h"
 #include "core/modules/jobs/runs/run_rows.h"
 #include "core/modules/jobs/runs/turns.h"
 #include "core/modules/jobs/worker.h"
@@ -120,7 +121,9 @@ class OrderedRun final : public Run {
   }
 
   void on_issued(Command command) override {
-    Result<> valid = command.check(worker_.services().context.identity.membership);
+    const module::Context& context = worker_.services().context;
+    Result<> valid = command.check(context.identity.membership);
+    if (valid) valid = command.settle_rights(context.identity.membership, store_name(context));
     if (valid && command.kind == CommandKind::call)
       valid = worker_.services().actors()->check(
           {command.target, command.id, command.name, command.value.data, {}});

@@ -21,6 +21,13 @@ class Run : public std::enable_shared_from_this<Run> {
   virtual ~Run() = default;
 
   void configure(uint64_t command, HookOptions options) { configured_[command] = std::move(options); }
+  // After configure(), if that is called.
+  void confine(uint64_t command, board::Rights rights) {
+    HookOptions& options = configured_[command];
+    std::tie(options.allow, options.secrets, options.paths) =
+        std::tie(rights.allow, rights.secrets, rights.paths);
+    options.confined = true;
+  }
   void set_cancel_grace(uint64_t command, DurationNs grace) { graces_[command] = grace; }
   void issue(Command command);
   virtual void rename(std::string former, std::string name) = 0;

@@ -38,6 +38,12 @@ void Jobs::configure(uint64_t worker, uint64_t token, uint64_t command, int64_t 
     run->configure(command, {priority, std::move(tags), attempts_max, backoff, attempt_timeout, retention});
 }
 
+void Jobs::confine(uint64_t worker, uint64_t token, uint64_t command, std::vector<std::string> allow,
+                   std::vector<std::string> secrets, std::vector<std::string> paths) {
+  if (const std::shared_ptr<Run> run = find_run(worker, token))
+    run->confine(command, {std::move(allow), std::move(secrets), std::move(paths)});
+}
+
 void Jobs::set_cancel_grace(uint64_t worker, uint64_t token, uint64_t command, DurationNs grace) {
   if (const std::shared_ptr<Run> run = find_run(worker, token)) run->set_cancel_grace(command, grace);
 }

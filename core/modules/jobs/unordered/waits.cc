@@ -97,6 +97,8 @@ module::Ordered<StepState> Worker::start_child(uint64_t token, const std::string
     ASPEN_CHECK(module::check_name("job kind", kind));
     ASPEN_CHECK(services_.context.identity.membership.require(crypto::Permission::job, kind));
     ASPEN_TRY(spawn.policy, check_policy(options, defaults_));
+    if (stated_rights(options))
+      return aspen::fail(Code::UNSUPPORTED, "only an ordered run gives rights to a child; start a new run");
     ASPEN_CHECK(check_readable("the payload", spawn.payload.data, spawn.payload.json));
     return check_payload(spawn.payload.data.size());
   };
