@@ -5,6 +5,7 @@
 
 #include "core/base/base32.h"
 #include "core/base/hash.h"
+#include "core/crypto/store_name.h"
 #include "core/base/limits.h"
 
 namespace aspen::crypto {
@@ -125,8 +126,8 @@ TEST_F(TicketTest, RefusesMalformedContents) {
   Bytes other = encoding;
   other[0] = 2;
   expect_refused(text_of(other), "kind 2 does not match its chain");
-  other[0] = 4;
-  expect_refused(text_of(other), "kind 4 is not known");
+  other[0] = 5;
+  expect_refused(text_of(other), "kind 5 is not known");
   ticket_.peers.resize(limits::kTicketPeersMax + 1);
   expect_refused(format_ticket(ticket_), "17 peers in a ticket; at most 16");
   ticket_.peers = {{node_.id(), std::string(limits::kAddressBytesMax + 1, 'a')}};
@@ -205,6 +206,37 @@ TEST_F(TicketTest, TheRightToCallOneServiceIsNotPassedOnAsAPrefix) {
   const KeyPair key = KeyPair::from_seed(team.invitation_seed);
   EXPECT_TRUE(crypto::invite(team.network, team.chain, key, allowing({"call:pay "})));
   EXPECT_FALSE(crypto::invite(team.network, team.chain, key, allowing({"call:pay"})));
+}
+
+TEST(Permissions, CanNameExactlyOne) {
+  const Membership who = holder_of(parse_allow({"serve:=shop.Stock", "daemon:=cart", "kv-read:=a"}).value());
+  EXPECT_TRUE(who.allows(Permission::serve, "shop.Stock"));
+  EXPECT_FALSE(who.allows(Permission::serve, "shop.StockAdmin") || who.allows(Permission::serve, ""));
+  EXPECT_TRUE(who.allows(Permission::daemon, "cart/7"));
+  EXPECT_FALSE(who.allows(Permission::daemon, "carts"));
+  EXPECT_TRUE(who.allows(Permission::kv_read, "=ab"));
+  for (const char* text : {"call:=pay", "publish:=mail@store=a"})
+    EXPECT_EQ(format_allow(parse_allow({text}).value().at(0)), text);
+  for (const char* wrong : {"call:=", "call:=a b"}) EXPECT_FALSE(parse_allow({wrong})) << wrong;
+  const auto passes_on = [](const char* held, const char* wanted) {
+    return has_right(holder_of(parse_allow({held}).value()), parse_allow({wanted}).value().at(0));
+  };
+  EXPECT_TRUE(passes_on("call:pay", "call:=pay") && passes_on("call:pay ", "call:=pay"));
+  EXPECT_FALSE(passes_on("call:=pay", "call:pay") || passes_on("call:pay-", "call:pay"));
+}
+
+TEST_F(TicketTest, AJobsHeritageIsSignedAndCannotBeReplaced) {
+  const AllowList allow = parse_allow({"job", "invite"}).value();
+  const Heritage heritage{{"submitter"}, {"/srv/a"}};
+  Ticket job =
+      crypto::invite(root_.id(), {}, root_, {.roles = kRoleClient, .allow = allow, .heritage = heritage})
+          .value();
+  EXPECT_EQ(format_version(job), 4);
+  EXPECT_EQ(parse_ticket(format_ticket(job), kNow).value(), job);
+  EXPECT_FALSE(crypto::invite(job.network, job.chain, KeyPair::from_seed(job.invitation_seed),
+                              {.roles = kRoleClient, .allow = allow, .heritage = Heritage()}));
+  job.chain[0].heritage->paths = {"/"};
+  expect_refused(format_ticket(job), "is not signed");
 }
 
 TEST_F(TicketTest, OnlyAnAdministratorMakesNewShares) {

@@ -253,6 +253,25 @@ TEST_F(PermissionsTest, OfNames) {
   check(name_rows(), true);
 }
 
+TEST_F(PermissionsTest, OfExactNames) {
+  admin_.host();
+  admin_.begin<void>([service = serve(admin_, "app/s").value()](module::ModuleSet& all) -> module::Ordered<> {
+    return [&all, service](rt::Cx& cx) { return answer_calls(cx, all.get<rpc::Rpc>(), service); };
+  });
+  // Without its last letter, each name is a prefix of the one that is used.
+  const Entries exact{"publish:=app/c", "subscribe:=app/c", "serve:=app/own", "call:=app/s", "daemon:=d"};
+  const Entries shorter{"publish:=app/", "subscribe:=app/", "serve:=app/ow", "call:=app/", "daemon:=e"};
+  for (const Row& row : name_rows()) {
+    SCOPED_TRACE(row.name);
+    EXPECT_PRED1(denied, row.run(holder(shorter)));
+    if (const std::string_view name = row.name; name == "revoke" || name == "subscribe") {
+      EXPECT_PRED1(denied, row.run(holder(exact)));  // a pattern is more than one channel
+    } else {
+      EXPECT_EQ(row.run(holder(exact)), "ok");
+    }
+  }
+}
+
 TEST_F(PermissionsTest, OfLeasesListsAndMembers) {
   check(unnamed_rows(), false);
   for (const std::string entry : {"kv-read:app/", "admin", "kv-write"}) {

@@ -4,6 +4,7 @@
 #include "core/lab/workloads/ownership_load.h"
 #include "core/module/scope_work.h"
 #include "core/modules/daemon/services.h"
+#include "core/modules/jobs/board/rows.h"
 #include "core/modules/scope/scopes.h"
 
 namespace aspen::lab {
@@ -77,6 +78,28 @@ rt::Task<Result<bool>> OwnershipLoad::is_alive(rt::Cx& cx, Visit at, Item item) 
   co_return found.has_value();
 }
 
+rt::Task<Result<std::string>> OwnershipLoad::find_remains(rt::Cx& cx, Visit at, Item item) {
+  for (;; item.name = children_.at(item.name)) {
+    ASPEN_CO_TRY(const bool lives, co_await is_alive(cx, at, item));
+    if (lives) co_return item.name;
+    ASPEN_CO_TRY(const bool runs, co_await has_handler(cx, at, item.name));
+    if (runs) co_return "the handler of " + item.name;
+    if (at.dead() || !children_.contains(item.name)) co_return std::string();
+  }
+}
+
+// In the cluster's time, in which both the deadline and the owner's lease end.
+rt::Task<Result<>> OwnershipLoad::check_deadlines(rt::Cx& cx, Visit at) {
+  for (const Item& item : std::vector(items_)) {
+    if (at.dead() || !item.name.starts_with(kOwnedKind) || !timed_leaves_.contains(item.scope)) continue;
+    ASPEN_CO_TRY(const jobs::Info job, co_await at.engine->modules().get<jobs::Jobs>().info(cx, item.name));
+    if (job.finished_ms - job.submitted_ms > (kOwnedDeadline / kMillisecond) + 1 &&
+        !job.error.contains("deadline"))
+      world_.violate("a deadline needs no owner", item.name + " says: " + job.error);
+  }
+  co_return Result<>();
+}
+
 // An inner item counts if it was made while the outer one was known to be alive.
 rt::Task<Result<>> OwnershipLoad::check_order(rt::Cx& cx, Visit at) {
   for (size_t i = 0; i < items_.size(); ++i) {
@@ -89,21 +112,12 @@ rt::Task<Result<>> OwnershipLoad::check_order(rt::Cx& cx, Visit at) {
     items_[i].has_ended = !lives;
     for (size_t j = 0; !lives && j < items_.size() && world_.now() < outer.made + module::kInnerTime; ++j) {
       const Item inner = items_[j];
-      if (inner.scope == outer.scope || !inner.scope.starts_with(outer.scope) ||
-          inner.made > outer.seen_alive)
-        continue;
-      ASPEN_CO_TRY(const bool outlives, co_await is_alive(cx, at, inner));
-      if (!outlives || at.dead()) continue;
-      // A job waits by the cluster's time, which leaps when a majority's clocks do.
-      if (outer.sort == Sort::job) {
-        ASPEN_CO_TRY(const jobs::Info job,
-                     co_await at.engine->modules().get<jobs::Jobs>().info(cx, outer.name));
-        if (std::cmp_greater_equal(job.finished_ms - job.submitted_ms, module::kInnerTime / kMillisecond))
-          break;
-      }
-      if (!at.dead())
-        world_.violate("inner work ends first",
-                       fmt::format("{} has ended before {}", outer.name, inner.name));
+      const bool is_first = inner.scope == outer.scope ? inner.sort == Sort::job && outer.sort != Sort::job
+                                                       : inner.scope.starts_with(outer.scope);
+      if (!is_first || inner.made > outer.seen_alive) continue;
+      ASPEN_CO_TRY(const std::string remains, co_await find_remains(cx, at, inner));
+      if (!remains.empty() && !at.dead())
+        world_.violate("inner work ends first", fmt::format("{} has ended before {}", outer.name, remains));
     }
   }
   co_return Result<>();
@@ -113,9 +127,9 @@ rt::Task<Result<>> OwnershipLoad::check_gone(rt::Cx& cx, Visit at, std::string t
   for (size_t i = 0; i < items_.size(); ++i) {
     const Item item = items_[i];
     if (!item.scope.starts_with(tree)) continue;
-    ASPEN_CO_TRY(const bool lives, co_await is_alive(cx, at, item));
-    if (lives && !at.dead())
-      world_.violate("nothing outlives its owner", item.name + " is left after finish");
+    ASPEN_CO_TRY(const std::string remains, co_await find_remains(cx, at, item));
+    if (!remains.empty() && !at.dead())
+      world_.violate("nothing outlives its owner", remains + " is left after finish");
   }
   co_return Result<>();
 }
@@ -158,7 +172,14 @@ rt::Task<Result<>> OwnershipLoad::audit(rt::Cx& cx, Visit at) {
                  co_await module::read_span(cx, store, {span.start + '\0', span.end}));
     if (!rows.entries.empty()) co_return fail(Code::INTERNAL, "the row {:?} is left", rows.entries[0].key);
   }
-  ASPEN_CO_CHECK(co_await all_jobs_of(cx, at, kOwnedKind));
+  for (const char* kind : {kOwnedKind, kFamilyKind, kStageKind}) {
+    const Bytes holds = jobs::board::row_key(kind, jobs::board::Table::holds);
+    ASPEN_CO_TRY(const kv::RangeReply rows,
+                 co_await module::read_span(cx, store, {holds, prefix_end(holds)}));
+    if (!rows.entries.empty()) co_return fail(Code::INTERNAL, "a job of the kind {} is still held", kind);
+  }
+  for (const char* kind : {kOwnedKind, kFamilyKind}) ASPEN_CO_CHECK(co_await all_jobs_of(cx, at, kind));
+  ASPEN_CO_CHECK(co_await check_deadlines(cx, at));
   ASPEN_CO_TRY(const auto linked, co_await all_jobs_of(cx, at, kLinkedKind));
   for (const jobs::Info& job : linked) {
     if (linked_.contains(job.id) && job.state == "cancelled" &&

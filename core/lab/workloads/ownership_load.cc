@@ -1,32 +1,13 @@
 #include "core/lab/workloads/ownership_load.h"
 
-#include "core/modules/jobs/engine_worker.h"
+#include "core/module/scope_work.h"
+#include "core/modules/daemon/services.h"
 #include "core/modules/scope/scopes.h"
 
 namespace aspen::lab {
 namespace {
 
-constexpr DurationNs kOwnerLease = 2 * kSecond;
 constexpr size_t kWatchedJobsMax = 40;
-
-rt::Task<Result<jobs::Value>> do_as_told(rt::Cx& cx, jobs::Assignment job) {
-  const Bytes& payload = job.request.payload;
-  const bool fails =
-      payload.starts_with("fails") || (payload.starts_with("flaky") && cx.env().random_u64() % 2 == 0);
-  ASPEN_CO_CHECK(co_await (fails || payload.starts_with("ends") ? cx.sleep(400 * kMillisecond)
-                                                                : cx.sleep_until(kNever)));
-  if (fails) co_return fail(Code::IO, "it fails");
-  co_return jobs::Value();
-}
-
-rt::Task<Result<>> work_on(rt::Cx& cx, Visit at, const char* kind) {
-  for (Result<> worked; !at.dead(); worked = co_await cx.sleep(kSecond)) {
-    ASPEN_CO_CHECK(worked);
-    std::ignore = co_await jobs::run_worker(cx, at.engine->modules().get<jobs::Jobs>(), kind,
-                                            {.concurrency = 50, .lease = kOwnerLease}, do_as_told);
-  }
-  co_return Result<>();
-}
 
 }  // namespace
 
@@ -54,9 +35,9 @@ void OwnershipLoad::start_hosts() {
                     std::bind_front(&OwnershipLoad::host, this)))
       continue;
     hosts_[machine->index()] = machine->incarnation();
-    for (const char* kind : {kOwnedKind, kLinkedKind, kStageKind})
+    for (const char* kind : {kOwnedKind, kFamilyKind, kLinkedKind, kStageKind})
       lab::visit(world_, cluster_, *machine, Random(0), kNever, "worker",
-                 [kind](rt::Cx& cx, Visit at) { return work_on(cx, at, kind); });
+                 [this, kind](rt::Cx& cx, Visit at) { return work_on(cx, at, kind); });
   }
 }
 
@@ -72,10 +53,15 @@ void OwnershipLoad::visit(Random& random) {
 
 rt::Task<Result<>> OwnershipLoad::own_tree(rt::Cx& cx, Visit at) {
   auto& scopes = at.engine->modules().get<scope::Scopes>();
+  module::SystemStore& store = *at.engine->modules().get<daemon::Daemons>().services().node.store;
+  ASPEN_CO_TRY(const bool knows_descendants, co_await store.has_version(cx, kv::kClusterVersionDescendants));
+  if (!knows_descendants || at.dead()) co_return Result<>();
   const std::string tree = fmt::format("{}/", ++last_number_);
   const bool has_deadline = at.random.chance(0.25);
-  ASPEN_CO_TRY(const uint64_t root,
-               co_await scopes.open(cx, {.lease = kOwnerLease, .deadline = has_deadline ? 2 * kSecond : 0}));
+  ASPEN_CO_TRY(
+      const uint64_t root,
+      co_await scopes.open(cx, {.lease = kOwnerLease, .deadline = has_deadline ? kOwnedDeadline : 0}));
+  if (has_deadline) timed_leaves_.insert(tree);
   std::vector<uint64_t> opened{root};
   Result<> used = co_await fill(cx, at, root, tree, opened);
   if (at.dead() || has_deadline) co_return used;
@@ -92,13 +78,17 @@ rt::Task<Result<>> OwnershipLoad::own_tree(rt::Cx& cx, Visit at) {
 
 rt::Task<Result<>> OwnershipLoad::fill(rt::Cx& cx, Visit& at, uint64_t scope, std::string path,
                                        std::vector<uint64_t>& opened) {
+  const bool is_timed = timed_leaves_.contains(path);
   for (uint64_t left = 1 + at.random.below(2); left > 0 && !at.dead(); --left)
     ASPEN_CO_CHECK(co_await add_item(cx, at, scope, path));
   for (int i = 0; i < 2 && opened.size() < 4 && !at.dead() && at.random.chance(0.7); ++i) {
+    timed_leaves_.erase(path);
+    const std::string inner_path = fmt::format("{}{}/", path, i);
+    if (is_timed) timed_leaves_.insert(inner_path);
     ASPEN_CO_TRY(const uint64_t inner,
                  co_await at.engine->modules().get<scope::Scopes>().open_inner(cx, scope, {}));
     opened.push_back(inner);
-    ASPEN_CO_CHECK(co_await fill(cx, at, inner, fmt::format("{}{}/", path, i), opened));
+    ASPEN_CO_CHECK(co_await fill(cx, at, inner, inner_path, opened));
   }
   co_return Result<>();
 }
@@ -106,9 +96,11 @@ rt::Task<Result<>> OwnershipLoad::fill(rt::Cx& cx, Visit& at, uint64_t scope, st
 rt::Task<Result<>> OwnershipLoad::add_item(rt::Cx& cx, Visit& at, uint64_t scope, std::string path) {
   auto& scopes = at.engine->modules().get<scope::Scopes>();
   Item item{Sort::group, fmt::format("n{}", ++last_number_), std::move(path)};
-  if (const uint64_t choice = at.random.below(10); choice < 3) {
+  if (const uint64_t choice = at.random.below(10); choice < 4) {
+    constexpr std::array kConducts{"stays", "slow", "parent", "grandparent"};
     ASPEN_CO_TRY(const jobs::Submitted job,
-                 co_await scopes.submit(cx, scope, kOwnedKind, "stays", false, {.attempts_max = UINT32_MAX}));
+                 co_await scopes.submit(cx, scope, choice < 2 ? kOwnedKind : kFamilyKind,
+                                        kConducts.at(choice), false, {.attempts_max = UINT32_MAX}));
     item = {Sort::job, job.id, item.scope};
   } else if (choice < 6) {
     item.sort = Sort::daemon;
@@ -120,9 +112,12 @@ rt::Task<Result<>> OwnershipLoad::add_item(rt::Cx& cx, Visit& at, uint64_t scope
     daemon::SupervisorOptions options{.strategy = kStrategies.at(at.random.below(3)), .restarts_max = 1000};
     std::vector<std::string> children{"a", "b", "c"}, kinds(3, kStageKind);
     for (int i = 0; i < 3; ++i) {
-      options.settings.emplace_back("job=bytes");
-      options.payloads.push_back(fmt::format("{} {} {} {}", at.random.chance(0.5) ? "flaky" : "stays",
-                                             item.name, options.strategy, i));
+      constexpr std::array kConducts{"flaky", "flaky", "stays", "slow"};
+      const std::string_view conduct = kConducts.at(at.random.below(kConducts.size()));
+      const DurationNs timeout = conduct == "slow" && at.random.chance(0.5) ? 300 * kMillisecond : 0;
+      options.settings.push_back(
+          fmt::format("job=bytes shutdown_ns={} attempt_timeout_ns={}", module::kInnerTime, timeout));
+      options.payloads.push_back(fmt::format("{} {} {} {}", conduct, item.name, options.strategy, i));
     }
     if (at.random.chance(0.5)) {
       children.emplace_back("d");

@@ -4,6 +4,7 @@
 
 #include "core/modules/daemon/test_node.h"
 #include "core/modules/fleet/tree.h"
+#include "core/modules/jobs/board/rows.h"
 
 namespace aspen::scope {
 namespace {
@@ -34,6 +35,11 @@ class JobKeeperTest : public node::ClusterTest {
   void finish_attempt(uint64_t worker, uint64_t token) {
     member_.node->post(
         [=](module::ModuleSet& modules) { modules.get<jobs::Jobs>().succeed(worker, token, "", false); });
+  }
+  daemon::DaemonNode connect_with(const char* release) {
+    node::NodeOptions client = options(node::Mode::client, "", member_.ticket().value());
+    client.defaults = Defaults::of(release).value();
+    return daemon::DaemonNode(open(client));
   }
   uint64_t exits(size_t member) { return call(&Fleet::members, "line", 0)->at(member).exits; }
 
@@ -117,6 +123,41 @@ TEST_F(JobKeeperTest, ResumingASupervisorRepeatsNoTemporaryJobThatHasSucceeded) 
   ASSERT_TRUE(eventually([&] { return !call(&Fleet::group, "line", 0)->failure.empty(); }));
   ASSERT_TRUE(call(&Fleet::resume_group, "line", 0));
   EXPECT_EQ(next(worker).payload, "b");
+}
+
+TEST_F(JobKeeperTest, AJobThatKillsItsWorkersUsesUpTheRestarts) {
+  daemon::DaemonNode client = connect_with("0.5");
+  ASSERT_TRUE((client.with<Fleet, daemon::GroupInfo>([](Fleet& fleet, rt::Cx& cx) {
+    return fleet.supervise(cx, "line", {"a"}, {"k"}, {.restarts_max = 1, .settings = {"job=bytes"}});
+  })));
+  for (int i = 0; i < 2; ++i) {
+    next(call(&jobs::Jobs::work, "k", {}).value());
+    const auto row = jobs::board::row_key("k", jobs::board::Table::job, coord::sortable(i + 1));
+    const auto got = member_.with<daemon::Daemons, kv::GetReply>(
+        [&](daemon::Daemons& all, rt::Cx& cx) { return all.services().node.store->get(cx, {row}); });
+    const kv::LeaseId lease = codec::decode<jobs::board::JobRow>(got->record->value, "job")->worker.lease;
+    ASSERT_TRUE(member_.run(
+        {.kind = kv::Command::Kind::lease_revoke, .leases = {lease}, .keyspace = kv::Keyspace::system}));
+  }
+  EXPECT_TRUE(eventually([&] { return !call(&Fleet::group, "line", 0)->failure.empty(); }));
+}
+
+TEST_F(JobKeeperTest, ATemporaryChildThatHasEndedIsForgotten) {
+  ASSERT_TRUE(call(&Fleet::supervise, "line", {"old"}, {"k"},
+                   {.restarts = {"temporary"}, .settings = {"job=bytes"}}));
+  daemon::DaemonNode client = connect_with("0.5");
+  const auto add = [](Fleet& fleet, rt::Cx& cx) {
+    return fleet.add_children(cx, "line", {"new"}, {"k"},
+                              {.restarts = {"temporary"}, .settings = {"job=bytes"}});
+  };
+  const uint64_t worker = call(&jobs::Jobs::work, "k", {}).value();
+  finish_attempt(worker, next(worker).token);
+  for (int i = 0; i < 2; ++i) {  // its name is free at once
+    ASSERT_EQ(daemon::outcome(client.with<Fleet, daemon::GroupInfo>(add)), "ok");
+    finish_attempt(worker, next(worker).token);
+    ASSERT_TRUE(eventually([&] { return exits(1) > 0; }));
+  }
+  EXPECT_TRUE(eventually([&] { return call(&Fleet::members, "line", 0)->size() == 1; }));
 }
 
 TEST_F(JobKeeperTest, ATicketGetsNoJobThatItCouldNotSubmit) {

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 
 #include "core/modules/daemon/test_node.h"
+#include "core/modules/fleet/scoped.h"
 #include "core/modules/jobs/jobs.h"
 
 namespace aspen::scope {
@@ -115,6 +116,24 @@ TEST_F(ScopeTest, ADeadlineEndsInnerScopesTooAndIsNamed) {
   EXPECT_EQ(result.error().message,
             "job k/1 was cancelled, because the deadline of the scope \"request\" has passed");
   EXPECT_THAT(submit(owner, scope, "k"), StartsWith("DEADLINE_EXCEEDED"));
+}
+
+TEST_F(ScopeTest, TheClusterKeepsADeadlineAlthoughTheLeaseLasts) {
+  member_.host();
+  const daemon::Scoped owned{"d", std::string(daemon::kScopeTag) + "0123456789abcdef"};
+  const kv::LeaseId lease = member_
+                                .run({.kind = kv::Command::Kind::lease_grant,
+                                      .ttl = 600 * kSecond,
+                                      .keyspace = kv::Keyspace::system})
+                                ->result;
+  ASSERT_TRUE(member_.with<daemon::Daemons>([&](daemon::Daemons& all, rt::Cx& cx) -> rt::Task<Result<>> {
+    daemon::Edit mark;
+    owned.claim(mark, lease, 500 * kMillisecond);
+    ASPEN_CO_CHECK(co_await mark.commit(cx, *all.services().node.store));
+    co_return Result<>();
+  }));
+  ASSERT_EQ(member_.spawn_with({.policy = {.placement = {.tags = {owned.tag}}}}), "ok");
+  EXPECT_TRUE(eventually([&] { return member_.call("?").starts_with("NOT_FOUND"); }));
 }
 
 TEST_F(ScopeTest, AtADeadlineAScopeDoesNotWaitForItsSiblingsHandler) {
