@@ -113,9 +113,9 @@ bool ScopeReaper::on_group_row(const Bytes& rest, const kv::Record* row) {
     const uint64_t left = std::min<uint64_t>(coord::from_sortable(row->value), limits::kLeaseTtlMax);
     mark->deadline
         .emplace(executor,
-                 [mark, check_both] {
+                 [mark, check_both, &tasks = services_.tasks] {
                    mark->is_overdue = true;
-                   check_both();
+                   if (!tasks.cancelled()) check_both();
                  })
         .arm(executor.now() + static_cast<DurationNs>(left));
   }
