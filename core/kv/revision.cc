@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/mutant.h"
+#include "core/kv/cluster_versions.h"
 #include "core/kv/extension.h"
 #include "core/kv/index_limits.h"
 #include "core/kv/leases.h"
@@ -64,7 +65,12 @@ Result<> Revision::check_lease(LeaseId lease, BytesView key) {
     known_prefix_ = std::move(found.prefix);
   }
   const BytesView name = scoped_part(key, generation_.keyspace);
-  auto covers = [name](const Bytes& prefix) { return name.starts_with(prefix); };
+  // A ticket's prefix for exactly one daemon is its name and a zero byte.
+  const bool has_names =
+      generation_.keyspace == Keyspace::system && cluster_version_ >= kClusterVersionDescendants;
+  auto covers = [name, has_names](const Bytes& prefix) {
+    return name.starts_with(prefix) || (has_names && prefix == Bytes(name) + '\0');
+  };
   if (!known_prefixes_.empty() && std::ranges::none_of(known_prefixes_, covers)) {
     return refuse(Code::INVALID_ARGUMENT,
                   "lease {} takes only keys that the ticket that granted it may write", lease);

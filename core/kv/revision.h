@@ -4,7 +4,7 @@
 // command and is after it counts for others. All goes through an Overlay, and nothing of a command that is
 // refused stays.
 //
-//   Revision revision(overlay, quotas, indexes, generation, index);
+//   Revision revision(overlay, quotas, indexes, generation, index, cluster_version);
 //   ASPEN_TRY(Found found, revision.find("k"));
 //   ASPEN_CHECK(revision.put("k", found, "value", 0));
 //   ASPEN_TRY(ChangeSet changes, revision.finish(true));
@@ -48,8 +48,13 @@ struct Found {
 class Revision {
  public:
   Revision(Overlay& rows, Quotas& quotas, const Indexes& indexes, layout::Generation generation,
-           uint64_t index)
-      : rows_(rows), quotas_(quotas), indexes_(indexes), generation_(generation), index_(index) {}
+           uint64_t index, uint32_t cluster_version)
+      : rows_(rows),
+        quotas_(quotas),
+        indexes_(indexes),
+        generation_(generation),
+        index_(index),
+        cluster_version_(cluster_version) {}
 
   uint64_t index() const { return index_; }
   layout::Generation generation() const { return generation_; }
@@ -156,6 +161,7 @@ class Revision {
   const Indexes& indexes_;
   const layout::Generation generation_;
   const uint64_t index_;
+  const uint32_t cluster_version_;
   std::map<Bytes, Change, std::less<>> changes_;
   size_t key_bytes_ = 0;
   LeaseId known_lease_ = 0;  // exists

@@ -421,7 +421,7 @@ Result<Bytes> StateMachine::apply_in_session(const Command& command, const raft:
 Result<Bytes> StateMachine::apply_command(const Command& command, const raft::Entry& entry, Span& span) {
   span.rows.mark();
   const Keyspace keyspace = command.keyspace;
-  Revision revision(span.rows, quotas_, indexes_, {generation_, keyspace}, entry.index);
+  Revision revision(span.rows, quotas_, indexes_, {generation_, keyspace}, entry.index, cluster_version_);
   if (command.forgets) revision.forget();
   span.revision = &revision;
   span.now = entry.time;
@@ -487,7 +487,7 @@ Result<Bytes> StateMachine::run_step(const Op& step, Span& span) {
   if (extension_ == nullptr) return fail(Code::UNSUPPORTED, "this state machine cannot apply steps");
   if (span.revision->generation().keyspace == Keyspace::user && !span.system) {
     span.system.emplace(span.rows, quotas_, indexes_, layout::Generation(generation_, Keyspace::system),
-                        span.revision->index());
+                        span.revision->index(), cluster_version_);
   }
   StepContext context{
       span.system ? *span.system : *span.revision, span.now, span.signals, {}, span.objects_bytes_max};

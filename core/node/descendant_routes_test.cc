@@ -196,6 +196,8 @@ TEST_F(Descendants, AJobThatStatesNoRightsInheritsThemAsALimit) {
   EXPECT_FALSE(call(host_, &Jobs::ticket, heir.worker, heir.request.token));
   revoke_submitter();
   EXPECT_TRUE(eventually([&] { return info("k/1").state == "cancelled"; }));
+  host_.node->post([&](module::ModuleSet& all) { all.get<Jobs>().release(heir.worker, heir.request.token); });
+  EXPECT_THAT(outcome(call(admin_, &Jobs::retry, "k/1")), HasSubstr("was revoked; submit a new job"));
 }
 
 TEST_F(Descendants, AWorkerCanRefuseAJobWithoutRights) {

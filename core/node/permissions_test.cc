@@ -7,6 +7,7 @@
 #include "core/module/system_store.h"
 #include "core/modules/daemon/protocol.h"
 #include "core/modules/daemon/test_node.h"
+#include "core/modules/jobs/jobs.h"
 #include "core/modules/revocation/revocations.h"
 #include "core/modules/rpc/rpc.h"
 #include "core/node/test_hostile.h"
@@ -315,6 +316,18 @@ TEST_F(PermissionsTest, AHostServesSeveralPrefixes) {
   EXPECT_EQ(host.spawn("a/1"), "ok");
   EXPECT_EQ(host.spawn("b/1"), "ok");
   EXPECT_EQ(host.invoke(&daemon::Daemons::list, kCallTimeout, "a/1").value().at(0).name, "b/1");
+}
+
+TEST_F(PermissionsTest, AnExactNameIsHostedAndListed) {
+  Holder& host = holder({"daemon:=d", "job:=k"});
+  host.host();
+  ASSERT_EQ(host.spawn(), "ok");
+  EXPECT_EQ(host.call("x"), "1");
+  for (const char* kind : {"k", "k2"})
+    ASSERT_TRUE((admin_.with<jobs::Jobs, jobs::Changed>(
+        [kind](auto& all, rt::Cx& cx) { return all.pause(cx, kind); })));
+  const auto list = [](jobs::Jobs& all, rt::Cx& cx) { return all.kinds(cx, ""); };
+  EXPECT_EQ((host.with<jobs::Jobs, std::vector<jobs::KindInfo>>(list).value().size()), 1);
 }
 
 TEST_F(PermissionsTest, ADelegatedTicketInheritsWhatItsIssuerMayPassOn) {

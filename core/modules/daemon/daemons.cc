@@ -92,9 +92,18 @@ class DaemonModule final : public Daemons, public module::Inspected {
       co_return aspen::fail(Code::LIMIT_EXCEEDED, "`compatible` has {} versions; at most {}",
                             options.compatible.size(), kCompatibleVersionsMax);
     ASPEN_CO_CHECK(membership().require_some(crypto::Permission::daemon));
-    if (options.is_signed) {
-      const std::vector<Bytes> prefixes = membership().prefixes(crypto::Permission::daemon);
-      ASPEN_CO_CHECK(co_await services_.storage(prefixes.at(0)).check_stores_certificates(cx));
+    const std::vector<Bytes> prefixes = membership().prefixes(crypto::Permission::daemon);
+    if (options.is_signed)
+      ASPEN_CO_CHECK(
+          co_await services_.storage(crypto::lowest_name(prefixes.at(0))).check_stores_certificates(cx));
+    if (std::ranges::any_of(prefixes, [](const Bytes& one) { return one.ends_with(crypto::kExactMark); })) {
+      ASPEN_CO_TRY(const bool is_known,
+                   co_await services_.node.store->has_version(cx, kv::kClusterVersionDescendants));
+      if (!is_known)
+        co_return aspen::fail(Code::UNSUPPORTED,
+                              "a host whose ticket has an exact name needs cluster version {}; finish the "
+                              "upgrade, or use a prefix",
+                              kv::kClusterVersionDescendants);
     }
     ASPEN_CO_CHECK(co_await services_.drainer->wait_retired(cx, kind));
     if (options.version == 0 && options.pool.empty()) {

@@ -110,7 +110,8 @@ rt::Task<Result<std::vector<kv::KeyRecord>>> Jobs::page(rt::Cx& cx, Bytes area, 
   const crypto::Membership& own = context_.identity.membership;
   ASPEN_CO_TRY(const std::vector<Bytes> prefixes, module::listed_prefixes(own, crypto::Permission::job));
   for (const Bytes& prefix : prefixes) {
-    kv::RangeRequest rest{area + std::max(prefix, start), prefix_end(area + prefix), kPageRows};
+    kv::RangeRequest rest{area + std::max(crypto::lowest_name(prefix), start), prefix_end(area + prefix),
+                          kPageRows};
     while (rest.start < rest.end) {
       ASPEN_CO_TRY(kv::RangeReply rows, co_await context_.store->range(cx, rest));
       if (!rows.entries.empty()) co_return std::move(rows.entries);

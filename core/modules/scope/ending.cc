@@ -118,6 +118,7 @@ rt::Task<Result<>> Scopes::let_go(rt::Cx& cx, Scope& scope) {
   for (const std::shared_ptr<Scope>& inner : std::exchange(scope.inner, {}))
     std::ignore = co_await abandon(cx, inner);
   scope.jobs.clear();
+  scope.daemons.clear();
   if (!scope.renewer) co_return Result<>();
   std::exchange(scope.renewer, std::nullopt)->cancel({rt::CancelKind::user, "the scope is closed"});
   co_return co_await scope.lease.revoke(cx);

@@ -205,6 +205,7 @@ class Board {
   // In rights.cc.
   Result<> store_rights(JobRow& job, const Submit& submit);
   Result<std::optional<RightsRow>> read_rights(const JobRow& job);
+  Result<bool> has_revoked(const module::Author& submitter);
   // Requires: the job has its attempt's token.
   Result<std::optional<AttemptRights>> rights_for(const JobRow& job, const Open& offer);
   // Puts the child's rights into `submit`. An error in the result is a refusal.

@@ -82,6 +82,26 @@ TEST(Holds, AnEarlierClusterVersionStoresNone) {
   }
 }
 
+TEST(Heirs, ACompensationsChildHasTheLimitButOutlastsTheRevocation) {
+  Family family;
+  Submit heir{{""}};
+  heir.set_rights({.paths = {"/srv/a"}});
+  heir.submitter.emplace(module::Author{{"ticket-a"}});
+  family.one(heir);
+  const Receipt first = family.take();
+  family.one(Record{first, "1 reserve", StepRole::compensable});
+  family.one(Spawn{first, "1 child", "other"});
+  family.one(Finish{family.worker, first, Ending::rejection});
+  family.one(Spawn{family.take(), "2 child", "other"});
+  for (const uint64_t id : {1, 2}) {
+    const auto row =
+        family.machine->get({row_key("other", Table::rights, sortable(id))}, kv::Keyspace::system);
+    const RightsRow given = codec::decode<RightsRow>(row->record->value, "rights").value();
+    EXPECT_EQ(given.rights, *heir.rights);
+    EXPECT_EQ(given.submitter.tickets.empty(), id == 2);
+  }
+}
+
 TEST(Owners, ALeapOfTheClockEndsNoWaitForInnerWork) {
   Family family;
   const kv::LeaseId outer = family.submit_for(OwnInScope{kOuterScope, "the outer scope"});

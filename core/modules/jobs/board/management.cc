@@ -59,6 +59,10 @@ Result<Outcome> Board::run(const Retry& retry) {
     return Outcome();
   }
   ASPEN_TRY(std::string obstacle, find_obstacle(*job));
+  if (rights && knows_descendants() && !job->compensating) {
+    ASPEN_TRY(const bool is_revoked, has_revoked(rights->submitter));
+    if (is_revoked) obstacle = "it has the rights of a ticket that was revoked; submit a new job";
+  }
   ASPEN_TRY(const std::optional<Bytes> expiry, find_expiry(*job));
   // While its dependents are being notified it has a timer instead. The remaining ones go on waiting for it.
   if (obstacle.empty() && !expiry && job->timer == 0)

@@ -19,16 +19,21 @@ Result<std::optional<RightsRow>> Board::read_rights(const JobRow& job) {
   return read<RightsRow>(key(Table::rights, sortable(job.id)));
 }
 
+Result<bool> Board::has_revoked(const module::Author& submitter) {
+  for (const std::string& ticket : submitter.tickets) {
+    ASPEN_TRY(const std::optional<Bytes> revocation, object_.get(module::revoked_key(ticket)));
+    if (revocation) return true;
+  }
+  return false;
+}
+
 Result<std::optional<AttemptRights>> Board::rights_for(const JobRow& job, const Open& offer) {
   ASPEN_TRY(std::optional<RightsRow> row, read_rights(job));
   const bool inherited = !asks_for_rights(job.policy), knows_heirs = offer.has(kHeirsTag);
   if (!row || (inherited && !knows_heirs && !offer.has(kRightsTag))) return std::optional<AttemptRights>();
   AttemptRights granted{job.token, *std::move(row), false, inherited && knows_heirs};
   std::vector<std::string>& tickets = granted.row.submitter.tickets;
-  for (const std::string& ticket : tickets) {
-    ASPEN_TRY(const std::optional<Bytes> revocation, object_.get(module::revoked_key(ticket)));
-    granted.revoked = granted.revoked || revocation.has_value();
-  }
+  ASPEN_TRY(granted.revoked, has_revoked(granted.row.submitter));
   // A worker of an earlier release would grant the permissions, and cannot decode more ids.
   if (!knows_heirs && inherited) granted.row.rights.allow.clear();
   if (!knows_heirs) tickets.resize(std::min(tickets.size(), limits::kGrantChainMax));
@@ -42,7 +47,8 @@ Result<std::optional<Error>> Board::pass_rights(const JobRow& parent, const Star
   if (ASPEN_MUTANT("workflow-child-inherits-nothing")) own.reset();
   if (!own && !child.rights) return std::nullopt;
   submit.rights.emplace(child.rights ? *child.rights : own->rights);
-  submit.submitter.emplace(own ? own->submitter : module::Author());
+  // A compensation outlasts a revocation, and so do its children, unless they could get a ticket.
+  submit.submitter.emplace(own && (child.rights || !parent.compensating) ? own->submitter : module::Author());
   bytes_ += submit.rights->bytes();
   if (!child.rights) return std::nullopt;
   submit.submitter->add(author_.value_or(module::Author()));
