@@ -77,18 +77,20 @@ type releaseDefaults struct {
 	uniformEndings    bool
 	wideWrites        string
 	serverKeepsNode   bool
+	races             string
+	failedBranches    string
 	lostWorkers       string
 	temporaryChildren string
 	lossLines         string
 }
 
-var unstatedDefaults = releaseDefaults{false, "all", "none", "compensate", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", false, "drop", "skip", "skip", "keys", false, false, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "warn", "manual", "excuse", "apply", false, false, false, false, true, "follow", "root", "leap", "hide", "top_down", "wait", "cached", "all", true, "inferred", true, "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "leave", false, "warn", false, "excuse", "keep", "stderr"}
+var unstatedDefaults = releaseDefaults{false, "all", "none", "compensate", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", false, "drop", "skip", "skip", "keys", false, false, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "warn", "manual", "excuse", "apply", false, false, false, false, true, "follow", "root", "leap", "hide", "top_down", "wait", "cached", "all", true, "inferred", true, "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "leave", false, "warn", false, "inferred", "report", "excuse", "keep", "stderr"}
 
 var defaultsByRelease = map[string]releaseDefaults{
-	"0.2": {false, "names", "none", "compensate", "raise", "warn", "fields", "json", "unwind", "local", "0", "stay", "default", "none", false, "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "warn", "manual", "count", "ignore", false, false, false, false, false, "command", "own", "backup", "show", "all", "exit", "plain", "passed", false, "stated", false, "all", "drop", "any", "fail", "replay", "final", "open", "end", "keep", "fixed", "refuse", "fail", "plain", "close", "shared", "inherit", "import", "keep", "return", "system", "leave", false, "warn", false, "excuse", "keep", "silent"},
-	"0.3": {false, "all", "none", "compensate", "skip", "refuse", "stored", "typed", "drop", "durable", "0", "stay", "environment", "none", false, "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "warn", "manual", "count", "ignore", false, false, false, false, false, "command", "own", "backup", "show", "all", "exit", "plain", "passed", false, "stated", false, "some", "drop", "fixed", "fail", "replay", "final", "open", "end", "keep", "fixed", "refuse", "fail", "plain", "close", "shared", "inherit", "import", "keep", "return", "system", "leave", false, "warn", false, "excuse", "keep", "silent"},
-	"0.4": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", false, "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "warn", "manual", "excuse", "apply", false, false, false, false, true, "follow", "root", "leap", "hide", "top_down", "wait", "cached", "all", true, "inferred", true, "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "leave", false, "warn", false, "excuse", "keep", "stderr"},
-	"0.5": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", true, "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "refuse", "automatic", "excuse", "apply", true, true, true, true, true, "follow", "root", "leap", "hide", "top_down", "wait", "cached", "all", true, "inferred", true, "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "close", true, "refuse", true, "count", "forget", "stderr"},
+	"0.2": {false, "names", "none", "compensate", "raise", "warn", "fields", "json", "unwind", "local", "0", "stay", "default", "none", false, "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "warn", "manual", "count", "ignore", false, false, false, false, false, "command", "own", "backup", "show", "all", "exit", "plain", "passed", false, "stated", false, "all", "drop", "any", "fail", "replay", "final", "open", "end", "keep", "fixed", "refuse", "fail", "plain", "close", "shared", "inherit", "import", "keep", "return", "system", "leave", false, "warn", false, "inferred", "report", "excuse", "keep", "silent"},
+	"0.3": {false, "all", "none", "compensate", "skip", "refuse", "stored", "typed", "drop", "durable", "0", "stay", "environment", "none", false, "drop", "skip", "skip", "keys", false, false, "latest", "omit", "whole", "skip", "discard", "day", "drop", "warn", "manual", "count", "ignore", false, false, false, false, false, "command", "own", "backup", "show", "all", "exit", "plain", "passed", false, "stated", false, "some", "drop", "fixed", "fail", "replay", "final", "open", "end", "keep", "fixed", "refuse", "fail", "plain", "close", "shared", "inherit", "import", "keep", "return", "system", "leave", false, "warn", false, "inferred", "report", "excuse", "keep", "silent"},
+	"0.4": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", false, "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "warn", "manual", "excuse", "apply", false, false, false, false, true, "follow", "root", "leap", "hide", "top_down", "wait", "cached", "all", true, "inferred", true, "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "leave", false, "warn", false, "inferred", "report", "excuse", "keep", "stderr"},
+	"0.5": {true, "deep", "retry", "pause", "skip", "refuse", "declared", "typed", "drop", "durable", "600", "route", "environment", "all", true, "retry", "wait", "refuse", "unchanged", true, true, "snapshot", "find", "step", "report", "keep", "fortnight", "keep", "refuse", "automatic", "excuse", "apply", true, true, true, true, true, "follow", "root", "leap", "hide", "top_down", "wait", "cached", "all", true, "inferred", true, "all", "keep", "any", "pause", "rerun", "repeat", "withdrawn", "cancelled", "release", "timeout", "drop", "wait", "checked", "keep", "own", "clear", "last", "replace", "wait", "overloaded", "close", true, "refuse", true, "explicit", "pause", "count", "forget", "stderr"},
 }
 
 var optionValues = map[string][]string{
@@ -97,7 +99,7 @@ var optionValues = map[string][]string{
 	"on_error":           {"compensate", "pause"},
 	"bad_signals":        {"raise", "skip"},
 	"lossy_values":       {"warn", "refuse"},
-	"actor_state":        {"fields", "attributes", "stored"},
+	"actor_state":        {"fields", "attributes", "stored", "declared"},
 	"step_values":        {"json", "typed"},
 	"on_wait":            {"unwind", "drop"},
 	"asyncio_sleep":      {"local", "durable"},
@@ -151,6 +153,8 @@ var optionValues = map[string][]string{
 	"thread_errors":      {"system", "overloaded"},
 	"hosts_at_exit":      {"leave", "close"},
 	"wide_writes":        {"warn", "refuse"},
+	"races":              {"inferred", "explicit"},
+	"failed_branches":    {"report", "pause"},
 	"lost_workers":       {"excuse", "count"},
 	"temporary_children": {"keep", "forget"},
 	"loss_lines":         {"silent", "stderr"},

@@ -38,7 +38,11 @@ const apiJobsCommandSet = 12 // publish `data` as the run's value `name`
 
 const apiJobsCommandContinueAsNew = 13 // end the function, and start it again with the payload `data`
 
-const apiJobsCommandCloseSignals = 14 // refuse further signals; from then on a wait gives DEADLINE_EXCEEDED if none is left
+const apiJobsCommandCloseSignals = 14 // refuse further signals; from then on a wait gives DEADLINE_EXCEEDED if none is left; with a `name`, only a `handle` does
+
+const apiJobsCommandHandle = 15 // like `wait`, for a handler, whose end aspen_jobs_worker_reply reports
+
+const apiJobsCommandCondition = 16 // like `sleep`, until the worker withdraws it; a `duration_ns` of 0 means no limit
 
 const apiJobsTimingTurn = 0 // as a consequence of its start or of a delivered outcome
 
@@ -57,6 +61,10 @@ const apiJobsChangeRefuse = 4 // the signal just delivered is unusable because o
 const apiJobsChangeAbandon = 5 // like `withdraw`, and a step without a compensation is stopped if it runs for 5 s more
 
 const apiJobsChangePause = 6 // a strict run pauses because of `reason`, and any other gets a warning; `command` is ignored
+
+const apiJobsChangeFailBranch = 7 // the branch with the number `command` has failed with `reason`, and nothing has awaited it
+
+const apiJobsChangeAwaitBranch = 8 // something has awaited that branch since
 
 const apiJobsTryReturned = 0 // `data` is its value, and `text` is stored with it for the binding
 
@@ -700,6 +708,27 @@ func apiJobsSignal(ctx context.Context, node *Node, id string, name string, valu
 	}
 	defer op.free()
 	return nil
+}
+
+// apiJobsSendRequest sends a signal, and waits for its handler's result of up to 64 KiB. A refusal gives
+// REMOTE_ERROR, and the job's end without a result CANCELLED. After a timeout, the handler may still run.
+// It needs cluster version 7.
+func apiJobsSendRequest(ctx context.Context, node *Node, id string, name string, value []byte, json bool) (result apiJobsValue, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cId := in.text("id", id)
+	cName := in.text("name", name)
+	cValue := lend(value)
+	cJson := apiFlag(json)
+	options := C.aspen_jobs_options_t{struct_size: C.sizeof_aspen_jobs_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_jobs_send_request(node.pointer, cId, cName, unsafe.Pointer(&cValue[0]), C.size_t(len(value)), cJson, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopyJobsValue(C.aspen_op_jobs_value(op.result.op), nil), nil
 }
 
 // apiJobsHistory reads the steps, signals, sleeps, children and attempts of a job's current run, oldest
@@ -1681,8 +1710,8 @@ func apiJobsWorkerCancelGrace(handle *apiJobsWorker, token uint64, command uint6
 	})
 }
 
-// apiJobsWorkerChange withdraws, resumes or cancels a command, refuses a signal, or pauses the run. Does
-// not wait, and ignores a request that has ended.
+// apiJobsWorkerChange withdraws, resumes or cancels a command, refuses a signal, reports a branch, or
+// pauses the run. Does not wait, and ignores a request that has ended.
 func apiJobsWorkerChange(handle *apiJobsWorker, token uint64, command uint64, change int32, reason string) error {
 	var in apiInputs
 	defer in.release(handle)
@@ -1709,6 +1738,25 @@ func apiJobsWorkerComplete(handle *apiJobsWorker, token uint64, command uint64, 
 	cText := apiErrorText(text)
 	return in.answer(func() C.int32_t {
 		return C.aspen_jobs_worker_complete(handle.pointer, cToken, cCommand, cNumber, cEnd, unsafe.Pointer(&cData[0]), C.size_t(len(data)), cJson, cText)
+	})
+}
+
+// apiJobsWorkerReply says that the handler has ended which got the value of the `handle` command. If it
+// `returned`, `data` is a request's result. If it `rejected` the signal, `text` says why. If it `failed`
+// with the error `text`, the run pauses. A request is refused instead if `cause` is a command whose error
+// the handler did not catch. Does not wait, and ignores a request that has ended.
+func apiJobsWorkerReply(handle *apiJobsWorker, token uint64, command uint64, end int32, cause uint64, data []byte, json bool, text string) error {
+	var in apiInputs
+	defer in.release(handle)
+	cToken := C.uint64_t(token)
+	cCommand := C.uint64_t(command)
+	cEnd := C.int32_t(end)
+	cCause := C.uint64_t(cause)
+	cData := lend(data)
+	cJson := apiFlag(json)
+	cText := apiErrorText(text)
+	return in.answer(func() C.int32_t {
+		return C.aspen_jobs_worker_reply(handle.pointer, cToken, cCommand, cEnd, cCause, unsafe.Pointer(&cData[0]), C.size_t(len(data)), cJson, cText)
 	})
 }
 

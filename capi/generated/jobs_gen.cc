@@ -19,6 +19,8 @@ static_assert(ASPEN_JOBS_COMMAND_SET == static_cast<int>(aspen::jobs::CommandKin
 static_assert(ASPEN_JOBS_COMMAND_CONTINUE_AS_NEW ==
               static_cast<int>(aspen::jobs::CommandKind::continue_as_new));
 static_assert(ASPEN_JOBS_COMMAND_CLOSE_SIGNALS == static_cast<int>(aspen::jobs::CommandKind::close_signals));
+static_assert(ASPEN_JOBS_COMMAND_HANDLE == static_cast<int>(aspen::jobs::CommandKind::handle));
+static_assert(ASPEN_JOBS_COMMAND_CONDITION == static_cast<int>(aspen::jobs::CommandKind::condition));
 static_assert(ASPEN_JOBS_TIMING_TURN == static_cast<int>(aspen::jobs::Timing::turn));
 static_assert(ASPEN_JOBS_TIMING_STRAY == static_cast<int>(aspen::jobs::Timing::stray));
 static_assert(ASPEN_JOBS_TIMING_RACE == static_cast<int>(aspen::jobs::Timing::race));
@@ -28,6 +30,8 @@ static_assert(ASPEN_JOBS_CHANGE_CANCEL == static_cast<int>(aspen::jobs::Change::
 static_assert(ASPEN_JOBS_CHANGE_REFUSE == static_cast<int>(aspen::jobs::Change::refuse));
 static_assert(ASPEN_JOBS_CHANGE_ABANDON == static_cast<int>(aspen::jobs::Change::abandon));
 static_assert(ASPEN_JOBS_CHANGE_PAUSE == static_cast<int>(aspen::jobs::Change::pause));
+static_assert(ASPEN_JOBS_CHANGE_FAIL_BRANCH == static_cast<int>(aspen::jobs::Change::fail_branch));
+static_assert(ASPEN_JOBS_CHANGE_AWAIT_BRANCH == static_cast<int>(aspen::jobs::Change::await_branch));
 static_assert(ASPEN_JOBS_TRY_RETURNED == static_cast<int>(aspen::jobs::TryEnd::returned));
 static_assert(ASPEN_JOBS_TRY_FAILED == static_cast<int>(aspen::jobs::TryEnd::failed));
 static_assert(ASPEN_JOBS_TRY_REJECTED == static_cast<int>(aspen::jobs::TryEnd::rejected));
@@ -455,6 +459,18 @@ int32_t aspen_jobs_signal(aspen_node_t* node, const char* id, const char* name, 
       &aspen::jobs::Jobs::signal,
       std::tuple{in.text("id", id), in.text("name", name), in.bytes("value", value, value_size), json != 0},
       capi::Plain{});
+}
+
+int32_t aspen_jobs_send_request(aspen_node_t* node, const char* id, const char* name, const void* value,
+                                size_t value_size, uint8_t json, const aspen_jobs_options_t* options,
+                                aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "jobs_send_request", .blocks = true}, node, queue, tag, op);
+  in.options(options);
+  in.about({id});
+  return in.submit(
+      &aspen::jobs::Jobs::request,
+      std::tuple{in.text("id", id), in.text("name", name), in.bytes("value", value, value_size), json != 0},
+      &export_jobs_value);
 }
 
 int32_t aspen_jobs_history(aspen_node_t* node, const char* id, const aspen_jobs_options_t* options,
@@ -928,14 +944,14 @@ int32_t aspen_jobs_worker_issue(aspen_jobs_worker_t* jobs_worker, uint64_t token
   capi::ModuleAnswer in(jobs_worker);
   return in.post(
       &aspen::jobs::Jobs::issue,
-      std::tuple{in.handle_id(), token, command,
-                 in.enumerator("kind", kind, aspen::jobs::CommandKind::step,
-                               aspen::jobs::CommandKind::close_signals),
-                 in.text("name", name), in.text("target", target), in.text("id", id),
-                 in.bytes("data", data, data_size), json != 0, in.duration("duration_ns", duration_ns),
-                 compensable != 0, concurrent != 0,
-                 in.enumerator("timing", timing, aspen::jobs::Timing::turn, aspen::jobs::Timing::race),
-                 branch, in.error_text("place", place)});
+      std::tuple{
+          in.handle_id(), token, command,
+          in.enumerator("kind", kind, aspen::jobs::CommandKind::step, aspen::jobs::CommandKind::condition),
+          in.text("name", name), in.text("target", target), in.text("id", id),
+          in.bytes("data", data, data_size), json != 0, in.duration("duration_ns", duration_ns),
+          compensable != 0, concurrent != 0,
+          in.enumerator("timing", timing, aspen::jobs::Timing::turn, aspen::jobs::Timing::race), branch,
+          in.error_text("place", place)});
 }
 
 int32_t aspen_jobs_worker_configure(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint64_t command,
@@ -970,11 +986,11 @@ int32_t aspen_jobs_worker_cancel_grace(aspen_jobs_worker_t* jobs_worker, uint64_
 int32_t aspen_jobs_worker_change(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint64_t command,
                                  int32_t change, const char* reason) {
   capi::ModuleAnswer in(jobs_worker);
-  return in.post(
-      &aspen::jobs::Jobs::change,
-      std::tuple{in.handle_id(), token, command,
-                 in.enumerator("change", change, aspen::jobs::Change::withdraw, aspen::jobs::Change::pause),
-                 in.error_text("reason", reason)});
+  return in.post(&aspen::jobs::Jobs::change,
+                 std::tuple{in.handle_id(), token, command,
+                            in.enumerator("change", change, aspen::jobs::Change::withdraw,
+                                          aspen::jobs::Change::await_branch),
+                            in.error_text("reason", reason)});
 }
 
 int32_t aspen_jobs_worker_complete(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint64_t command,
@@ -986,6 +1002,17 @@ int32_t aspen_jobs_worker_complete(aspen_jobs_worker_t* jobs_worker, uint64_t to
       std::tuple{in.handle_id(), token, command, number,
                  in.enumerator("end", end, aspen::jobs::TryEnd::returned, aspen::jobs::TryEnd::rejected),
                  in.bytes("data", data, data_size), json != 0, in.error_text("text", text)});
+}
+
+int32_t aspen_jobs_worker_reply(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint64_t command,
+                                int32_t end, uint64_t cause, const void* data, size_t data_size, uint8_t json,
+                                const char* text) {
+  capi::ModuleAnswer in(jobs_worker);
+  return in.post(
+      &aspen::jobs::Jobs::reply,
+      std::tuple{in.handle_id(), token, command,
+                 in.enumerator("end", end, aspen::jobs::TryEnd::returned, aspen::jobs::TryEnd::rejected),
+                 cause, in.bytes("data", data, data_size), json != 0, in.error_text("text", text)});
 }
 
 int32_t aspen_jobs_worker_end(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint8_t failed,

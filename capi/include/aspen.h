@@ -4203,7 +4203,11 @@ enum {
   ASPEN_JOBS_COMMAND_SET = 12,             /* publish `data` as the run's value `name` */
   ASPEN_JOBS_COMMAND_CONTINUE_AS_NEW = 13, /* end the function, and start it again with the payload `data` */
   ASPEN_JOBS_COMMAND_CLOSE_SIGNALS =
-      14 /* refuse further signals; from then on a wait gives DEADLINE_EXCEEDED if none is left */
+      14, /* refuse further signals; from then on a wait gives DEADLINE_EXCEEDED if none is left; with a
+             `name`, only a `handle` does */
+  ASPEN_JOBS_COMMAND_HANDLE = 15, /* like `wait`, for a handler, whose end aspen_jobs_worker_reply reports */
+  ASPEN_JOBS_COMMAND_CONDITION =
+      16 /* like `sleep`, until the worker withdraws it; a `duration_ns` of 0 means no limit */
 };
 
 /* When a workflow issued a command. A stray follows a wait for something that is not a command. */
@@ -4226,7 +4230,10 @@ enum {
   ASPEN_JOBS_CHANGE_ABANDON =
       5, /* like `withdraw`, and a step without a compensation is stopped if it runs for 5 s more */
   ASPEN_JOBS_CHANGE_PAUSE =
-      6 /* a strict run pauses because of `reason`, and any other gets a warning; `command` is ignored */
+      6, /* a strict run pauses because of `reason`, and any other gets a warning; `command` is ignored */
+  ASPEN_JOBS_CHANGE_FAIL_BRANCH =
+      7, /* the branch with the number `command` has failed with `reason`, and nothing has awaited it */
+  ASPEN_JOBS_CHANGE_AWAIT_BRANCH = 8 /* something has awaited that branch since */
 };
 
 /* How one try of a step ended. */
@@ -4260,7 +4267,7 @@ typedef struct aspen_jobs_action {
   uint8_t json;
   const char* text; /* of `compensate`: as for `value` */
   const char* key;  /* of `run` and `compensate`: the idempotency key, which is the same in every try */
-  uint32_t number;  /* of `run`: identifies the try */
+  uint32_t number;  /* of `run`: identifies the try; of a signal: 0 unless it is a request */
   uint32_t attempt; /* of `run`: counts the step's tries under its policy, from 1 */
   uint8_t alone;    /* of `run`: nothing else can happen meanwhile, so the caller of turn may run it */
   uint32_t status;
@@ -4576,6 +4583,15 @@ ASPEN_API int32_t aspen_jobs_retry(aspen_node_t* node, const char* id, const asp
 ASPEN_API int32_t aspen_jobs_signal(aspen_node_t* node, const char* id, const char* name, const void* value,
                                     size_t value_size, uint8_t json, const aspen_jobs_options_t* options,
                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Sends a signal, and waits for its handler's result of up to 64 KiB. A refusal gives REMOTE_ERROR, and
+ * the job's end without a result CANCELLED. After a timeout, the handler may still run. It needs cluster
+ * version 7. No default timeout. Result: aspen_op_jobs_value. Errors: REMOTE_ERROR, NOT_FOUND,
+ * LIMIT_EXCEEDED, PERMISSION_DENIED, UNSUPPORTED. */
+ASPEN_API int32_t aspen_jobs_send_request(aspen_node_t* node, const char* id, const char* name,
+                                          const void* value, size_t value_size, uint8_t json,
+                                          const aspen_jobs_options_t* options, aspen_cq_t* queue,
+                                          uint64_t tag, aspen_op_t** op);
 
 /* Reads the steps, signals, sleeps, children and attempts of a job's current run, oldest first. Result:
  * aspen_op_jobs_event_list. Errors: NOT_FOUND, PERMISSION_DENIED. */
@@ -4981,8 +4997,8 @@ ASPEN_API int32_t aspen_jobs_worker_confine(aspen_jobs_worker_t* jobs_worker, ui
 ASPEN_API int32_t aspen_jobs_worker_cancel_grace(aspen_jobs_worker_t* jobs_worker, uint64_t token,
                                                  uint64_t command, int64_t grace_ns);
 
-/* Withdraws, resumes or cancels a command, refuses a signal, or pauses the run. Does not wait, and
- * ignores a request that has ended. `change`: ASPEN_JOBS_CHANGE_*. */
+/* Withdraws, resumes or cancels a command, refuses a signal, reports a branch, or pauses the run. Does
+ * not wait, and ignores a request that has ended. `change`: ASPEN_JOBS_CHANGE_*. */
 ASPEN_API int32_t aspen_jobs_worker_change(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint64_t command,
                                            int32_t change, const char* reason);
 
@@ -4991,6 +5007,14 @@ ASPEN_API int32_t aspen_jobs_worker_change(aspen_jobs_worker_t* jobs_worker, uin
 ASPEN_API int32_t aspen_jobs_worker_complete(aspen_jobs_worker_t* jobs_worker, uint64_t token,
                                              uint64_t command, uint32_t number, int32_t end, const void* data,
                                              size_t data_size, uint8_t json, const char* text);
+
+/* Says that the handler has ended which got the value of the `handle` command. If it `returned`, `data`
+ * is a request's result. If it `rejected` the signal, `text` says why. If it `failed` with the error
+ * `text`, the run pauses. A request is refused instead if `cause` is a command whose error the handler
+ * did not catch. Does not wait, and ignores a request that has ended. `end`: ASPEN_JOBS_TRY_*. */
+ASPEN_API int32_t aspen_jobs_worker_reply(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint64_t command,
+                                          int32_t end, uint64_t cause, const void* data, size_t data_size,
+                                          uint8_t json, const char* text);
 
 /* Says that the workflow's function, or the current compensation, has returned or `failed`. `cause` is
  * the command whose error it did not catch, or whose value it could not decode. It is UINT32_MAX for a

@@ -11,7 +11,7 @@ inline constexpr const char* kUnstated = "0.3";
 struct Option {
   const char* name;
   const char* by_column[5];
-  const char* values[3];  // the rest is null
+  const char* values[4];  // the rest is null
 };
 
 inline constexpr Option kStrict{"strict", {"false", "false", "false", "true", "true"}, {"false", "true"}};
@@ -20,7 +20,7 @@ inline constexpr Option kStepPolicy{"step_policy", {"none", "none", "none", "ret
 inline constexpr Option kOnError{"on_error", {"compensate", "compensate", "compensate", "pause", "pause"}, {"compensate", "pause"}};
 inline constexpr Option kBadSignals{"bad_signals", {"raise", "skip", "skip", "skip", "skip"}, {"raise", "skip"}};
 inline constexpr Option kLossyValues{"lossy_values", {"warn", "refuse", "warn", "refuse", "refuse"}, {"warn", "refuse"}};
-inline constexpr Option kActorState{"actor_state", {"fields", "stored", "attributes", "attributes", "attributes"}, {"fields", "attributes", "stored"}};
+inline constexpr Option kActorState{"actor_state", {"fields", "stored", "attributes", "attributes", "declared"}, {"fields", "attributes", "stored", "declared"}};
 inline constexpr Option kStepValues{"step_values", {"json", "typed", "typed", "typed", "typed"}, {"json", "typed"}};
 inline constexpr Option kOnWait{"on_wait", {"unwind", "drop", "drop", "drop", "drop"}, {"unwind", "drop"}};
 inline constexpr Option kAsyncioSleep{"asyncio_sleep", {"local", "durable", "durable", "durable", "durable"}, {"local", "durable"}};
@@ -86,9 +86,11 @@ inline constexpr Option kHostsAtExit{"hosts_at_exit", {"leave", "leave", "leave"
 inline constexpr Option kUniformEndings{"uniform_endings", {"false", "false", "false", "false", "true"}, {"false", "true"}};
 inline constexpr Option kWideWrites{"wide_writes", {"warn", "warn", "warn", "warn", "refuse"}, {"warn", "refuse"}};
 inline constexpr Option kServerKeepsNode{"server_keeps_node", {"false", "false", "false", "false", "true"}, {"false", "true"}};
+inline constexpr Option kRaces{"races", {"inferred", "inferred", "inferred", "inferred", "explicit"}, {"inferred", "explicit"}};
+inline constexpr Option kFailedBranches{"failed_branches", {"report", "report", "report", "report", "pause"}, {"report", "pause"}};
 inline constexpr Option kLostWorkers{"lost_workers", {"excuse", "excuse", "excuse", "excuse", "count"}, {"excuse", "count"}};
 inline constexpr Option kTemporaryChildren{"temporary_children", {"keep", "keep", "keep", "keep", "forget"}, {"keep", "forget"}};
 inline constexpr Option kLossLines{"loss_lines", {"silent", "silent", "stderr", "stderr", "stderr"}, {"silent", "stderr"}};
-inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kStepPolicy, kOnError, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kRetryFor, kStrayCalls, kStore, kForward, kStrictForwarding, kFailedMessages, kEmptyGroups, kChangedResend, kCovers, kInheritLifetime, kSourceThread, kListPages, kLargeIndexed, kLongOperations, kSilentSubscribers, kVacantGroups, kFailedJobs, kFailedEvents, kOtherVersions, kDaemonBalance, kBadRequests, kStepTimeouts, kMendsState, kBoundedHistory, kContainerMemory, kPatientLeases, kContainerLimits, kTicketFiles, kSecretTickets, kRestoredNumbers, kIdleWaits, kLauncherStop, kExpiredLauncher, kVolumeFormat, kCiArtifacts, kBackupHistories, kBackupInterval, kVerifyOutside, kLossChecks, kStoppedEffects, kStepOrder, kReplayErrors, kRetriedChildren, kLastPoll, kLostWaits, kClosedStream, kAbandonedStreams, kDrainGrace, kBadTraceparent, kSilentCalls, kProtobufJson, kDroppedNodes, kSubscriberContext, kPoolContext, kExitOrder, kRerunCells, kLateClose, kThreadErrors, kHostsAtExit, kUniformEndings, kWideWrites, kServerKeepsNode, kLostWorkers, kTemporaryChildren, kLossLines};
+inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kStepPolicy, kOnError, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kRetryFor, kStrayCalls, kStore, kForward, kStrictForwarding, kFailedMessages, kEmptyGroups, kChangedResend, kCovers, kInheritLifetime, kSourceThread, kListPages, kLargeIndexed, kLongOperations, kSilentSubscribers, kVacantGroups, kFailedJobs, kFailedEvents, kOtherVersions, kDaemonBalance, kBadRequests, kStepTimeouts, kMendsState, kBoundedHistory, kContainerMemory, kPatientLeases, kContainerLimits, kTicketFiles, kSecretTickets, kRestoredNumbers, kIdleWaits, kLauncherStop, kExpiredLauncher, kVolumeFormat, kCiArtifacts, kBackupHistories, kBackupInterval, kVerifyOutside, kLossChecks, kStoppedEffects, kStepOrder, kReplayErrors, kRetriedChildren, kLastPoll, kLostWaits, kClosedStream, kAbandonedStreams, kDrainGrace, kBadTraceparent, kSilentCalls, kProtobufJson, kDroppedNodes, kSubscriberContext, kPoolContext, kExitOrder, kRerunCells, kLateClose, kThreadErrors, kHostsAtExit, kUniformEndings, kWideWrites, kServerKeepsNode, kRaces, kFailedBranches, kLostWorkers, kTemporaryChildren, kLossLines};
 
 }  // namespace aspen::defaults

@@ -5,8 +5,8 @@
 
 #include "core/base/base32.h"
 #include "core/base/hash.h"
-#include "core/crypto/store_name.h"
 #include "core/base/limits.h"
+#include "core/crypto/store_name.h"
 
 namespace aspen::crypto {
 namespace {

@@ -5,6 +5,10 @@ so a branch that gets another's outcome shows. After a race, a step announces th
 
     ["step", label, ms]  ["flaky", label, failures]  ["sleep", ms]  ["child", label]  ["signal", label]  ["call", label]
     ["seq", node...]  ["all", node...]  ["race", label, node...]  ["select", label, ms]
+
+Programs for the 0.5 defaults also have these. A "faulty" node has a branch that raises, and is only ever the last.
+
+    ["handler", label, count]  ["remind", label, ms]  ["until", ms]  ["faulty", label, is awaited]
 """
 
 import itertools
@@ -20,11 +24,19 @@ DEPTH_MAX = 3
 TRIES_MAX = 2  # of a flaky step
 
 
-def generate(seed: int) -> Node:
+def generate(seed: int, explicit: bool = False) -> Node:
     chance = random.Random(seed)
     labels = (f"p{seed}.{number}" for number in itertools.count())
 
+    def explicit_leaf() -> Node:
+        kind = chance.choice(["handler", "handler", "remind", "until"])
+        if kind == "until":
+            return [kind, chance.randrange(1, 30)]
+        return [kind, next(labels), chance.randint(1, 4) if kind == "handler" else chance.randrange(40)]
+
     def leaf() -> Node:
+        if explicit and chance.random() < 0.3:
+            return explicit_leaf()
         kind = chance.choices(["step", "flaky", "sleep", "child", "signal", "call", "select"], [6, 1, 2, 2, 1, 1, 1])[0]
         if kind == "sleep":
             return [kind, chance.randrange(30)]
@@ -38,7 +50,13 @@ def generate(seed: int) -> Node:
         head = [kind, next(labels)] if kind == "race" else [kind]
         return head + [branch(depth + 1) for _ in range(chance.randint(2, 3))]
 
+    if explicit and chance.random() < 0.2:
+        return ["seq", branch(1), ["faulty", next(labels), chance.random() < 0.5]]
     return branch(0)
+
+
+def pauses(program: Node) -> bool:
+    return program[-1][0] == "faulty" and not program[-1][2]
 
 
 def walk(node: Node) -> Iterator[Node]:
@@ -72,6 +90,12 @@ def _check_value(node: Node, value: Any, effects: Effects) -> None:
         assert f"{node[1]}={value}" in effects.steps, f"{node[1]} announced another winner"
     elif kind == "sleep":
         assert value == "slept", node
+    elif kind == "until":
+        assert value is False, node
+    elif kind == "handler":
+        handled = [label for label, _ in effects.order if label.startswith(f"{node[1]}#")]
+        assert value == list(range(node[2])), f"{node} got {value!r}"
+        assert list(dict.fromkeys(handled)) == [f"{node[1]}#{item}" for item in value], handled
     else:
         assert value == ("failed" if kind == "flaky" and node[2] >= TRIES_MAX else node[1]), f"{node} got {value!r}"
         done = effects.children if kind == "child" else effects.calls if kind == "call" else effects.steps

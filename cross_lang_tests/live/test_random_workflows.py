@@ -9,6 +9,7 @@ import threading
 import time
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 
 import aspen
 import pytest
@@ -18,7 +19,7 @@ from conftest import DEFAULT_INTERPRETERS, NODE, PYTHON
 FIRST_SEED = int(os.environ.get("ASPEN_WORKFLOW_SEED", "1"))
 LANGUAGES = {"asyncio": 1000, "node": 1000, "go": 1000, "python": 200, "cpp": 200}  # programs of a long test
 MODES = "plain", "leaving", "crashing"
-QUICK_PROGRAMS = 20
+QUICK_PROGRAMS = 10
 MIXED_PROGRAMS = 100
 RUNS_AT_ONCE = 16
 WAIT = 180
@@ -80,27 +81,54 @@ class Interpreter:
         self._reader.join()
 
 
-def execute(node, kind, seed):
-    program, chance = random_workflows.generate(seed), random.Random(seed)
+def feed(job, label, count):
+    """Signals and requests in turn. A handler in a branch that loses its race may never get them."""
+    with suppress(aspen.InvalidArgument, aspen.Cancelled):
+        for item in range(count):
+            if item % 2:
+                assert job.request(label, item, timeout=WAIT) == item + 1
+            else:
+                job.signal(label, item, timeout=WAIT)
+
+
+def await_pause(job):
+    deadline = time.monotonic() + WAIT
+    while not (info := job.info()).error.startswith("paused"):
+        assert not info.finished, f"{job.id} is {info.state} with a failed branch"
+        assert time.monotonic() < deadline
+        time.sleep(0.05)
+    assert "a branch has failed" in info.error
+    job.terminate()
+
+
+def execute(node, kind, seed, explicit):
+    program, chance = random_workflows.generate(seed, explicit), random.Random(seed)
     job = node.jobs.submit(kind, program, attempts_max=100, backoff=0.01, timeout=WAIT)
-    names = [part[1] for part in random_workflows.walk(program) if part[0] in ("signal", "select")]
-    for name in chance.sample(names, len(names)):
-        time.sleep(chance.random() * 0.05)
-        try:
-            job.signal(name, name, timeout=WAIT)
-        except aspen.InvalidArgument:  # it has ended
-            break
-    return program, job, job.result(WAIT)
+    parts = list(random_workflows.walk(program))
+    names = [part[1] for part in parts if part[0] in ("signal", "select")]
+    with ThreadPoolExecutor(len(parts)) as pool:
+        feeds = [pool.submit(feed, job, *part[1:]) for part in parts if part[0] == "handler"]
+        for name in chance.sample(names, len(names)):
+            time.sleep(chance.random() * 0.05)
+            try:
+                job.signal(name, name, timeout=WAIT)
+            except aspen.InvalidArgument:  # it has ended
+                break
+        value = await_pause(job) if random_workflows.pauses(program) else job.result(WAIT)
+    for one in feeds:
+        one.result()
+    return program, job, value
 
 
-def run_programs(node, programs, language, mode, count):
-    kind, seeds = f"{language}-{mode}-{count}", range(FIRST_SEED, FIRST_SEED + count)
+def run_programs(node, programs, language, mode, count, defaults=""):
+    kind, seeds = f"{language}-{mode}-{count}-{defaults}", range(FIRST_SEED, FIRST_SEED + count)
     effects_of = defaultdict(random_workflows.Effects)
-    interpreter = Interpreter(programs, language, kind, mode in ("leaving", "mixed"), effects_of)
+    named = {"ASPEN_DEFAULTS": defaults} if defaults else {}
+    interpreter = Interpreter(programs, language, kind, mode in ("leaving", "mixed"), effects_of, **named)
     default = DEFAULT_INTERPRETERS["node" if language == "node" else "python"]
     others = [Interpreter(programs, language, kind, True, effects_of, default)] if mode == "mixed" else []
     with ThreadPoolExecutor(RUNS_AT_ONCE) as pool:
-        running = [pool.submit(execute, node, kind, seed) for seed in seeds]
+        running = [pool.submit(execute, node, kind, seed, bool(defaults)) for seed in seeds]
         for progress in running[2 :: max(count // 5, 10)] if mode == "crashing" else ():
             progress.exception()
             interpreter.kill()
@@ -110,6 +138,8 @@ def run_programs(node, programs, language, mode, count):
         one.kill()
     assert all(len(one.jobs & interpreter.jobs) >= count // 10 for one in others), "few runs have changed versions"
     for seed, (program, job, value) in zip(seeds, runs, strict=True):
+        if random_workflows.pauses(program):
+            continue
         effects = effects_of[job.id]
         effects.calls = node.actors.get(Ledger, job.id).read()
         children = [event.name for event in job.history() if event.kind == "child"]
@@ -122,10 +152,11 @@ def run_programs(node, programs, language, mode, count):
             raise
 
 
+@pytest.mark.parametrize("defaults", ["", "0.5"])
 @pytest.mark.parametrize("mode", MODES)
 @pytest.mark.parametrize("language", LANGUAGES)
-def test_a_sample_of_programs(node, programs, language, mode):
-    run_programs(node, programs, language, mode, QUICK_PROGRAMS)
+def test_a_sample_of_programs(node, programs, language, mode, defaults):
+    run_programs(node, programs, language, mode, QUICK_PROGRAMS, defaults)
 
 
 if {"python": PYTHON, "node": NODE} != DEFAULT_INTERPRETERS:  # under scripts/test_version
@@ -137,7 +168,8 @@ if {"python": PYTHON, "node": NODE} != DEFAULT_INTERPRETERS:  # under scripts/te
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("defaults", ["", "0.5"])
 @pytest.mark.parametrize("mode", MODES)
 @pytest.mark.parametrize("language", LANGUAGES)
-def test_all_programs(node, programs, language, mode):
-    run_programs(node, programs, language, mode, LANGUAGES[language])
+def test_all_programs(node, programs, language, mode, defaults):
+    run_programs(node, programs, language, mode, LANGUAGES[language], defaults)

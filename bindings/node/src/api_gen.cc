@@ -4313,6 +4313,27 @@ Napi::Value jobs_signal(Info info) {
   return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
 }
 
+Napi::Value jobs_send_request(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_id = in.text("id");
+  const auto c_name = in.text("name");
+  const auto c_value = in.bytes("value");
+  const auto c_json = in.flag("json");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_send_request(node, c_id, c_name, c_value.data(), c_value.size(), c_json, &options,
+                                   queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_jobs_value, flatten_jobs_value>, start);
+}
+
 Napi::Value jobs_history(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
@@ -5241,6 +5262,21 @@ Napi::Value jobs_worker_complete(Info info) {
   return Napi::Number::New(
       info.Env(), aspen_jobs_worker_complete(handle, c_token, c_command, c_number, c_end, c_data.data(),
                                              c_data.size(), c_json, c_text));
+}
+
+Napi::Value jobs_worker_reply(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_jobs_worker_t>("jobsWorker");
+  const auto c_token = in.bigint("token");
+  const auto c_command = in.bigint("command");
+  const auto c_end = in.number<int32_t>("end");
+  const auto c_cause = in.bigint("cause");
+  const auto c_data = in.bytes("data");
+  const auto c_json = in.flag("json");
+  const auto c_text = in.error_text("text");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(info.Env(), aspen_jobs_worker_reply(handle, c_token, c_command, c_end, c_cause,
+                                                               c_data.data(), c_data.size(), c_json, c_text));
 }
 
 Napi::Value jobs_worker_end(Info info) {
@@ -8453,6 +8489,7 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "jobsTerminate", jobs_terminate);
   add_function(exports, "jobsRetry", jobs_retry);
   add_function(exports, "jobsSignal", jobs_signal);
+  add_function(exports, "jobsSendRequest", jobs_send_request);
   add_function(exports, "jobsHistory", jobs_history);
   add_function(exports, "jobsWaits", jobs_waits);
   add_function(exports, "jobsValues", jobs_values);
@@ -8501,6 +8538,7 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "jobsWorkerCancelGrace", jobs_worker_cancel_grace);
   add_function(exports, "jobsWorkerChange", jobs_worker_change);
   add_function(exports, "jobsWorkerComplete", jobs_worker_complete);
+  add_function(exports, "jobsWorkerReply", jobs_worker_reply);
   add_function(exports, "jobsWorkerEnd", jobs_worker_end);
   add_function(exports, "jobsWorkerTurn", jobs_worker_turn);
   add_function(exports, "jobsWorkerClose", close_handle<aspen_jobs_worker_t, aspen_jobs_worker_close>);

@@ -1730,6 +1730,27 @@ def jobs_signal(
     return Call(submit, _nothing)
 
 
+def jobs_send_request(
+    node: NodeBase,
+    id: str,
+    name: str,
+    value: Bytes,
+    json: bool,
+    *,
+    timeout: Duration | None = None,
+) -> Call[JobsValueRow]:
+    submit = partial(
+        _native.jobs_send_request,
+        node._native,
+        to_name(id, "id"),
+        to_name(name, "name"),
+        to_bytes(value, "value"),
+        json,
+        to_nanoseconds(timeout),
+    )
+    return Call(submit, read_jobs_value)
+
+
 def jobs_history(
     node: NodeBase,
     id: str,

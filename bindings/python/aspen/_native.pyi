@@ -1859,6 +1859,8 @@ JOBS_COMMAND_VERSION: int
 JOBS_COMMAND_SET: int
 JOBS_COMMAND_CONTINUE_AS_NEW: int
 JOBS_COMMAND_CLOSE_SIGNALS: int
+JOBS_COMMAND_HANDLE: int
+JOBS_COMMAND_CONDITION: int
 JOBS_TIMING_TURN: int
 JOBS_TIMING_STRAY: int
 JOBS_TIMING_RACE: int
@@ -1868,6 +1870,8 @@ JOBS_CHANGE_CANCEL: int
 JOBS_CHANGE_REFUSE: int
 JOBS_CHANGE_ABANDON: int
 JOBS_CHANGE_PAUSE: int
+JOBS_CHANGE_FAIL_BRANCH: int
+JOBS_CHANGE_AWAIT_BRANCH: int
 JOBS_TRY_RETURNED: int
 JOBS_TRY_FAILED: int
 JOBS_TRY_REJECTED: int
@@ -1994,6 +1998,13 @@ def jobs_signal(
 ) -> Op:
     """Sends a workflow a value of up to 64 KiB, which is kept until it waits for `name`. Completes when
     that is durable."""
+
+def jobs_send_request(
+    node: Node, id: str, name: str, value: bytes, json: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Sends a signal, and waits for its handler's result of up to 64 KiB. A refusal gives REMOTE_ERROR,
+    and the job's end without a result CANCELLED. After a timeout, the handler may still run. It needs
+    cluster version 7. Result: read_jobs_value."""
 
 def jobs_history(
     node: Node, id: str, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -2278,14 +2289,22 @@ def jobs_worker_cancel_grace(
 def jobs_worker_change(
     jobs_worker: JobsWorker, token: int, command: int, change: int, reason: str, /
 ) -> int:
-    """Withdraws, resumes or cancels a command, refuses a signal, or pauses the run. Does not wait, and
-    ignores a request that has ended."""
+    """Withdraws, resumes or cancels a command, refuses a signal, reports a branch, or pauses the run.
+    Does not wait, and ignores a request that has ended."""
 
 def jobs_worker_complete(
     jobs_worker: JobsWorker, token: int, command: int, number: int, end: int, data: bytes, json: bool, text: str, /
 ) -> int:
     """Ends the try `number` of a step. Any thread may call it. The function sees the outcome only in a
     later action. Does not wait, and ignores a request that has ended."""
+
+def jobs_worker_reply(
+    jobs_worker: JobsWorker, token: int, command: int, end: int, cause: int, data: bytes, json: bool, text: str, /
+) -> int:
+    """Says that the handler has ended which got the value of the `handle` command. If it `returned`,
+    `data` is a request's result. If it `rejected` the signal, `text` says why. If it `failed` with the
+    error `text`, the run pauses. A request is refused instead if `cause` is a command whose error the
+    handler did not catch. Does not wait, and ignores a request that has ended."""
 
 def jobs_worker_end(
     jobs_worker: JobsWorker, token: int, failed: bool, cause: int, /

@@ -3399,6 +3399,22 @@ Op jobs_signal(Node& node, const py::str& id, const py::str& name, const py::byt
   return made(status, op, "aspen_jobs_signal");
 }
 
+Op jobs_send_request(Node& node, const py::str& id, const py::str& name, const py::bytes& value, bool json,
+                     int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_id = c_text("id", id);
+  const auto c_name = c_text("name", name);
+  const auto c_value = std::string_view(value);
+  const auto c_json = static_cast<uint8_t>(json);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_jobs_send_request(node.handle(), c_id, c_name, c_value.data(), c_value.size(),
+                                                 c_json, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_send_request");
+}
+
 Op jobs_history(Node& node, const py::str& id, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_id = c_text("id", id);
   const auto c_timeout_ns = timeout_ns;
@@ -4146,6 +4162,19 @@ int32_t jobs_worker_complete(JobsWorker& jobs_worker, uint64_t token, uint64_t c
   const auto c_text = ErrorText(text);
   return aspen_jobs_worker_complete(jobs_worker.get(), c_token, c_command, c_number, c_end, c_data.data(),
                                     c_data.size(), c_json, c_text);
+}
+
+int32_t jobs_worker_reply(JobsWorker& jobs_worker, uint64_t token, uint64_t command, int32_t end,
+                          uint64_t cause, const py::bytes& data, bool json, const py::str& text) {
+  const auto c_token = token;
+  const auto c_command = command;
+  const auto c_end = end;
+  const auto c_cause = cause;
+  const auto c_data = std::string_view(data);
+  const auto c_json = static_cast<uint8_t>(json);
+  const auto c_text = ErrorText(text);
+  return aspen_jobs_worker_reply(jobs_worker.get(), c_token, c_command, c_end, c_cause, c_data.data(),
+                                 c_data.size(), c_json, c_text);
 }
 
 int32_t jobs_worker_end(JobsWorker& jobs_worker, uint64_t token, bool failed, uint64_t cause) {
@@ -6925,6 +6954,8 @@ void bind_api(py::module_& module) {
   module.attr("JOBS_COMMAND_SET") = 12;
   module.attr("JOBS_COMMAND_CONTINUE_AS_NEW") = 13;
   module.attr("JOBS_COMMAND_CLOSE_SIGNALS") = 14;
+  module.attr("JOBS_COMMAND_HANDLE") = 15;
+  module.attr("JOBS_COMMAND_CONDITION") = 16;
   module.attr("JOBS_TIMING_TURN") = 0;
   module.attr("JOBS_TIMING_STRAY") = 1;
   module.attr("JOBS_TIMING_RACE") = 2;
@@ -6934,6 +6965,8 @@ void bind_api(py::module_& module) {
   module.attr("JOBS_CHANGE_REFUSE") = 4;
   module.attr("JOBS_CHANGE_ABANDON") = 5;
   module.attr("JOBS_CHANGE_PAUSE") = 6;
+  module.attr("JOBS_CHANGE_FAIL_BRANCH") = 7;
+  module.attr("JOBS_CHANGE_AWAIT_BRANCH") = 8;
   module.attr("JOBS_TRY_RETURNED") = 0;
   module.attr("JOBS_TRY_FAILED") = 1;
   module.attr("JOBS_TRY_REJECTED") = 2;
@@ -6976,6 +7009,7 @@ void bind_api(py::module_& module) {
   module.def("jobs_terminate", &unpacked<jobs_terminate>);
   module.def("jobs_retry", &unpacked<jobs_retry>);
   module.def("jobs_signal", &unpacked<jobs_signal>);
+  module.def("jobs_send_request", &unpacked<jobs_send_request>);
   module.def("jobs_history", &unpacked<jobs_history>);
   module.def("jobs_waits", &unpacked<jobs_waits>);
   module.def("jobs_values", &unpacked<jobs_values>);
@@ -7024,6 +7058,7 @@ void bind_api(py::module_& module) {
   module.def("jobs_worker_cancel_grace", &unpacked<jobs_worker_cancel_grace>);
   module.def("jobs_worker_change", &unpacked<jobs_worker_change>);
   module.def("jobs_worker_complete", &unpacked<jobs_worker_complete>);
+  module.def("jobs_worker_reply", &unpacked<jobs_worker_reply>);
   module.def("jobs_worker_end", &unpacked<jobs_worker_end>);
   module.def("jobs_worker_turn", &unpacked<jobs_worker_turn>);
   bind_handle<Held, aspen_op_take_held, aspen_held_close>(module, "Held", "take_held");

@@ -2666,7 +2666,12 @@ enum class JobsCommand : int32_t {
   kContinueAsNew =
       ASPEN_JOBS_COMMAND_CONTINUE_AS_NEW,  // end the function, and start it again with the payload `data`
   kCloseSignals = ASPEN_JOBS_COMMAND_CLOSE_SIGNALS,  // refuse further signals; from then on a wait gives
-                                                     // DEADLINE_EXCEEDED if none is left
+                                                     // DEADLINE_EXCEEDED if none is left; with a `name`, only
+                                                     // a `handle` does
+  kHandle =
+      ASPEN_JOBS_COMMAND_HANDLE,  // like `wait`, for a handler, whose end aspen_jobs_worker_reply reports
+  kCondition = ASPEN_JOBS_COMMAND_CONDITION,  // like `sleep`, until the worker withdraws it; a `duration_ns`
+                                              // of 0 means no limit
 };
 
 // When a workflow issued a command. A stray follows a wait for something that is not a command.
@@ -2691,6 +2696,9 @@ enum class JobsChange : int32_t {
                                          // it runs for 5 s more
   kPause = ASPEN_JOBS_CHANGE_PAUSE,  // a strict run pauses because of `reason`, and any other gets a warning;
                                      // `command` is ignored
+  kFailBranch = ASPEN_JOBS_CHANGE_FAIL_BRANCH,    // the branch with the number `command` has failed with
+                                                  // `reason`, and nothing has awaited it
+  kAwaitBranch = ASPEN_JOBS_CHANGE_AWAIT_BRANCH,  // something has awaited that branch since
 };
 
 // How one try of a step ended.
@@ -2725,7 +2733,7 @@ struct JobsAction {
   bool json{};
   std::string text{};  // of `compensate`: as for `value`
   std::string key{};   // of `run` and `compensate`: the idempotency key, which is the same in every try
-  uint32_t number{};   // of `run`: identifies the try
+  uint32_t number{};   // of `run`: identifies the try; of a signal: 0 unless it is a request
   uint32_t attempt{};  // of `run`: counts the step's tries under its policy, from 1
   bool alone{};        // of `run`: nothing else can happen meanwhile, so the caller of turn may run it
   uint32_t status{};
@@ -5953,8 +5961,8 @@ class JobsWorker : public detail::Handle<aspen_jobs_worker_t, aspen_jobs_worker_
     detail::check(aspen_jobs_worker_cancel_grace(handle(), token, command, grace.count()));
   }
 
-  // Withdraws, resumes or cancels a command, refuses a signal, or pauses the run. Does not wait, and
-  // ignores a request that has ended.
+  // Withdraws, resumes or cancels a command, refuses a signal, reports a branch, or pauses the run. Does
+  // not wait, and ignores a request that has ended.
   void change(uint64_t token, uint64_t command, JobsChange change, std::string_view reason) const {
     detail::Arguments in;
     detail::check(
@@ -5968,6 +5976,17 @@ class JobsWorker : public detail::Handle<aspen_jobs_worker_t, aspen_jobs_worker_
     detail::Arguments in;
     detail::check(aspen_jobs_worker_complete(handle(), token, command, number, static_cast<int32_t>(end),
                                              detail::data(data), data.size(), json, in.message(text)));
+  }
+
+  // Says that the handler has ended which got the value of the `handle` command. If it `returned`, `data`
+  // is a request's result. If it `rejected` the signal, `text` says why. If it `failed` with the error
+  // `text`, the run pauses. A request is refused instead if `cause` is a command whose error the handler
+  // did not catch. Does not wait, and ignores a request that has ended.
+  void reply(uint64_t token, uint64_t command, JobsTry end, uint64_t cause, std::string_view data, bool json,
+             std::string_view text) const {
+    detail::Arguments in;
+    detail::check(aspen_jobs_worker_reply(handle(), token, command, static_cast<int32_t>(end), cause,
+                                          detail::data(data), data.size(), json, in.message(text)));
   }
 
   // Says that the workflow's function, or the current compensation, has returned or `failed`. `cause` is
@@ -7771,6 +7790,18 @@ class ModuleOperations {
       const auto c = detail::jobs_options(in, options);
       return aspen_jobs_signal(handle(), in.text(id), in.text(name), detail::data(value), value.size(), json,
                                &c, nullptr, 0, op);
+    });
+  }
+
+  // Sends a signal, and waits for its handler's result of up to 64 KiB. A refusal gives REMOTE_ERROR, and
+  // the job's end without a result CANCELLED. After a timeout, the handler may still run. It needs cluster
+  // version 7. Errors: REMOTE_ERROR, NOT_FOUND, LIMIT_EXCEEDED, PERMISSION_DENIED, UNSUPPORTED.
+  Op<JobsValue> jobs_send_request(std::string_view id, std::string_view name, std::string_view value,
+                                  bool json = {}, const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::jobs_options(in, options);
+      return aspen_jobs_send_request(handle(), in.text(id), in.text(name), detail::data(value), value.size(),
+                                     json, &c, nullptr, 0, op);
     });
   }
 

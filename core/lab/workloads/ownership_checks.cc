@@ -117,7 +117,9 @@ rt::Task<Result<>> OwnershipLoad::check_order(rt::Cx& cx, Visit at) {
       if (!is_first || inner.made > outer.seen_alive) continue;
       ASPEN_CO_TRY(const std::string remains, co_await find_remains(cx, at, inner));
       if (!remains.empty() && !at.dead())
-        world_.violate("inner work ends first", fmt::format("{} in {}, seen at {}, has ended before {} in {}, made at {}", outer.name, outer.scope, outer.seen_alive, remains, inner.scope, inner.made));
+        world_.violate("inner work ends first",
+                       fmt::format("{} in {}, seen at {}, has ended before {} in {}, made at {}", outer.name,
+                                   outer.scope, outer.seen_alive, remains, inner.scope, inner.made));
     }
   }
   co_return Result<>();

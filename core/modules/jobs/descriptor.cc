@@ -73,7 +73,7 @@ using SettingSteps = coord::Since<kv::kClusterVersionKeptWork, board::Configure,
 using EndingSteps = coord::Since<kv::kClusterVersionRunEndings, board::Terminate>;
 using OwnerSteps = coord::Since<module::kClusterVersionOwners, board::Stop, board::OwnInScope>;
 using DescendantSteps =
-    coord::Since<kv::kClusterVersionDescendants, board::SetScheduleWithRights, board::OwnUntil>;
+    coord::Since<kv::kClusterVersionDescendants, board::SetScheduleWithRights, board::OwnUntil, board::Ask>;
 
 std::optional<Bytes> outline_job(BytesView key, BytesView value) {
   if (!key.starts_with(board::row_key(kind_in(key), board::Table::job))) return std::nullopt;

@@ -25,6 +25,35 @@ rt::Task<Result<>> await_holder(rt::Cx& cx, module::SystemStore& store, board::J
   }
 }
 
+// Nothing wakes a wait for the answer when the job ends, so it looks at the job every kHolderRecheckTime.
+rt::Task<Result<board::Mail>> await_answer(rt::Cx& cx, module::SystemStore& store, board::JobRef job,
+                                           uint64_t number) {
+  const auto key = [&job](const Bytes& rest) { return board::row_key(job.kind, board::Table::flow, rest); };
+  const Bytes answer_key = key(board::answer_prefix(job.id) + coord::sortable(number));
+  kv::GetReply answer;
+  const auto wait = [&](rt::Cx& task) -> rt::Task<Result<>> {
+    while (!answer.record) {
+      ASPEN_CO_TRY(answer, co_await store.wait(task, answer_key, answer.revision));
+    }
+    co_return Result<>();
+  };
+  while (!answer.record) {
+    const TimeNs recheck_at = cx.after(kHolderRecheckTime);
+    if (co_await module::within(cx, kHolderRecheckTime, wait)) break;
+    ASPEN_CO_CHECK(co_await cx.sleep_until(recheck_at));
+    const Bytes job_key = board::row_key(job.kind, board::Table::job, coord::sortable(job.id));
+    ASPEN_CO_TRY(const kv::GetReply row, co_await store.get(cx, {job_key}));
+    ASPEN_CO_TRY(const kv::GetReply mark, co_await store.get(cx, {key(board::request_key(job.id, number))}));
+    ASPEN_CO_TRY(answer, co_await store.get(cx, {answer_key}));
+    if (answer.record) break;
+    if (!row.record || !mark.record)
+      co_return fail(Code::NOT_FOUND, "the job or its answer is no longer kept");
+    ASPEN_CO_TRY(const board::JobRow state, codec::decode<board::JobRow>(row.record->value, "job"));
+    if (state.ended()) co_return fail(Code::CANCELLED, "the job has ended");
+  }
+  co_return codec::decode<board::Mail>(answer.record->value, "answer");
+}
+
 }  // namespace
 
 Result<module::Ordered<board::Outcome>> Jobs::submit_addressed(const std::string& kind,
@@ -65,18 +94,38 @@ Result<module::Ordered<board::Outcome>> Jobs::submit_addressed(const std::string
   };
 }
 
-module::Ordered<> Jobs::signal(const std::string& id, const std::string& name, Bytes value, bool json) {
-  const auto send = [&]() -> Result<module::Ordered<board::Outcome>> {
-    ASPEN_TRY(const board::JobRef job, check_id(id));
-    ASPEN_CHECK(context_.identity.membership.require(crypto::Permission::job, job.kind));
-    ASPEN_CHECK(module::check_name("signal name", name));
-    ASPEN_CHECK(check_readable("the signal's value", value, json));
-    if (value.size() > board::kInlineResultBytesMax)
-      return std::unexpected(board::signal_too_large(value.size()));
-    ASPEN_TRY(const auto line, courier(job.kind));
-    return line->submit(board::Signal{job.id, name, std::move(value), json});
+Result<module::Ordered<board::Outcome>> Jobs::send_signal(const std::string& id, board::Signal signal,
+                                                          bool asks) {
+  ASPEN_TRY(const board::JobRef job, check_id(id));
+  ASPEN_CHECK(context_.identity.membership.require(crypto::Permission::job, job.kind));
+  ASPEN_CHECK(module::check_name("signal name", signal.name));
+  ASPEN_CHECK(check_readable("the signal's value", signal.data, signal.json));
+  if (signal.data.size() > board::kInlineResultBytesMax)
+    return std::unexpected(board::signal_too_large(signal.data.size()));
+  ASPEN_TRY(const auto line, courier(job.kind));
+  signal.id = job.id;
+  return asks ? line->submit(board::Ask{std::move(signal)}) : line->submit(std::move(signal));
+}
+
+module::Ordered<Value> Jobs::request(const std::string& id, const std::string& name, Bytes value, bool json) {
+  auto sent = send_signal(id, {0, name, std::move(value), json}, true);
+  if (!sent) return module::ready<Value>(forward_error(std::move(sent)));
+  return [this, id, name, sent = *std::move(sent)](rt::Cx& cx) mutable -> rt::Task<Result<Value>> {
+    ASPEN_CO_TRY(const board::Outcome asked, co_await sent(cx));
+    Result<board::Mail> answer =
+        co_await await_answer(cx, *context_.store, board::JobRef::parse(id).value(), asked.first_id);
+    if (answer && answer->error.empty()) co_return std::move(answer->value);
+    if (answer)
+      co_return aspen::fail(code::REMOTE_ERROR, "the request {} to job {} failed: {}", name, id,
+                            answer->error);
+    co_return std::unexpected(
+        Error(answer.error().code, Applied::MAYBE,
+              fmt::format("the request {} to job {} has no answer: {}", name, id, answer.error().message)));
   };
-  auto sent = send();
+}
+
+module::Ordered<> Jobs::signal(const std::string& id, const std::string& name, Bytes value, bool json) {
+  auto sent = send_signal(id, {0, name, std::move(value), json}, false);
   if (!sent) return module::ready<void>(forward_error(std::move(sent)));
   return [sent = *std::move(sent)](rt::Cx& cx) mutable -> rt::Task<Result<>> {
     ASPEN_CO_CHECK(co_await sent(cx));

@@ -100,6 +100,7 @@ std::string describe_waits(const std::vector<board::Wait>& waits) {
   const auto first =
       std::ranges::find_if(waits, [](const board::Wait& wait) { return wait.kind != "sleep"; });
   if (first == waits.end()) return "";
+  if (first->kind == "condition") return "it waits for a condition";
   const char* noun = first->kind == "signal"  ? "the signal"
                      : first->kind == "child" ? "its child"
                      : first->kind == "call"  ? "its call to"

@@ -79,6 +79,7 @@ class Jobs final : public module::Module, public module::Belongings, public modu
 
   // In flow_calls.cc.
   module::Ordered<> signal(const std::string& id, const std::string& name, Bytes value, bool json);
+  module::Ordered<Value> request(const std::string& id, const std::string& name, Bytes value, bool json);
   module::Ordered<StepState> wait(uint64_t worker, uint64_t token, const std::string& name,
                                   DurationNs timeout);
   module::Ordered<StepState> start_child(uint64_t worker, uint64_t token, const std::string& kind,
@@ -102,6 +103,8 @@ class Jobs final : public module::Module, public module::Belongings, public modu
   void change(uint64_t worker, uint64_t token, uint64_t command, Change change, std::string reason);
   void complete(uint64_t worker, uint64_t token, uint64_t command, uint32_t number, TryEnd end, Bytes data,
                 bool json, std::string text);
+  void reply(uint64_t worker, uint64_t token, uint64_t command, TryEnd end, uint64_t cause, Bytes data,
+             bool json, std::string text);
   void end(uint64_t worker, uint64_t token, bool failed, uint64_t cause);
   module::Ordered<std::vector<Action>> turn(uint64_t worker, uint64_t token);
   // Null if the attempt has been answered.
@@ -165,6 +168,8 @@ class Jobs final : public module::Module, public module::Belongings, public modu
   Result<module::Ordered<board::Outcome>> submit_addressed(const std::string& kind,
                                                            board::Operation operation,
                                                            const SubmitOptions& options);
+  // Likewise. With `asks`, it is a request.
+  Result<module::Ordered<board::Outcome>> send_signal(const std::string& id, board::Signal signal, bool asks);
   rt::Task<Result<>> unpin_results(rt::Cx& cx, std::string kind, std::set<std::string> digests,
                                    std::span<const uint64_t> purged);
   Worker* find_worker(uint64_t worker) const;

@@ -53,6 +53,14 @@ rt::Task<Result<>> add_marked_jobs(rt::Cx& cx, module::SystemStore& store, std::
              kind)});
     co_return Result<>();
   }
+  if (mark == board::Table::failed_branch) {
+    problems.push_back(
+        {false,
+         fmt::format("workflow {} has {}{} run{} with a failed branch that nothing has awaited", kind,
+                     rows.more ? "over " : "", rows.entries.size(), rows.entries.size() == 1 ? "" : "s"),
+         fmt::format("see `aspen job logs {}`", job.to_string())});
+    co_return Result<>();
+  }
   const Bytes key = board::row_key(kind, board::Table::job, coord::sortable(job.id));
   ASPEN_CO_TRY(const kv::GetReply got, co_await store.get(cx, {key}));
   const auto row = codec::decode<board::JobRow>(got.record.value_or(kv::Record()).value, "job");
@@ -81,6 +89,8 @@ rt::Task<std::vector<module::Diagnosis>> Jobs::find_problems(rt::Cx& cx, Duratio
         if (kind.delayed > 0)
           ASPEN_CO_CHECK(co_await add_marked_jobs(task, *context_.store, kind.name, board::Table::diverged,
                                                   found.problems));
+        ASPEN_CO_CHECK(co_await add_marked_jobs(task, *context_.store, kind.name, board::Table::failed_branch,
+                                                found.problems));
         if (kind.cancelled > 0)
           ASPEN_CO_CHECK(co_await add_marked_jobs(task, *context_.store, kind.name, board::Table::revoked,
                                                   found.problems));

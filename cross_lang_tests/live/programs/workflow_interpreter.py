@@ -96,6 +96,70 @@ async def run_failing_async(flow: aio.Workflow, node: list[Any]) -> Any:
     return bug()
 
 
+def run_explicit(flow: aspen.Workflow, node: list[Any]) -> Any:
+    match node:
+        case ["handler", label, count]:
+            items: list[int] = []
+
+            def handle(item: int) -> int:
+                flow.step("s", work, f"{label}#{item}", 1)
+                items.append(item)
+                return len(items)
+
+            flow.on(label, handle)
+            flow.condition(lambda: len(items) >= count)
+            return items
+        case ["remind", label, ms]:
+            slow = flow.step_of("s", work, label, ms)
+            first = flow.select(step=slow, timer=flow.timer(0.001))
+            flow.step("s", work, f"{label}={first.name}", 0)
+            return slow.result()
+        case ["until", ms]:
+            return flow.condition(lambda: False, ms / 1000)
+        case ["faulty", label, is_awaited]:
+            branch = flow.spawn(lambda _: {}[label])
+            flow.step("s", work, label, 0)
+            with suppress(KeyError):
+                if is_awaited:
+                    branch.result()
+            return label
+    return run_failing(flow, node)
+
+
+async def run_explicit_async(flow: aio.Workflow, node: list[Any]) -> Any:
+    match node:
+        case ["handler", label, count]:
+            items: list[int] = []
+
+            async def handle(item: int) -> int:
+                await flow.step("s", work_async, f"{label}#{item}", 1)
+                items.append(item)
+                return len(items)
+
+            flow.on(label, handle)
+            await flow.condition(lambda: len(items) >= count)
+            return items
+        case ["remind", label, ms]:
+            slow = flow.step_of("s", work_async, label, ms)
+            first = await flow.select(step=slow, timer=flow.timer(0.001))
+            await flow.step("s", work_async, f"{label}={first.name}", 0)
+            return await slow
+        case ["until", ms]:
+            return await flow.condition(lambda: False, ms / 1000)
+        case ["faulty", label, is_awaited]:
+
+            async def fail() -> None:
+                raise KeyError(label)
+
+            branch = asyncio.create_task(fail())
+            await flow.step("s", work_async, label, 0)
+            with suppress(KeyError):
+                if is_awaited:
+                    await branch
+            return label
+    return await run_failing_async(flow, node)
+
+
 def run(flow: aspen.Workflow, node: list[Any]) -> Any:
     match node:
         case ["step", label, ms]:
@@ -126,7 +190,7 @@ def run(flow: aspen.Workflow, node: list[Any]) -> Any:
             first = flow.select(signal=flow.signal_of(label), timer=flow.timer(ms / 1000))
             flow.step("s", work, f"{label}={first.name}", 0)
             return first.name
-    return run_failing(flow, node)
+    return run_explicit(flow, node)
 
 
 async def run_async(flow: aio.Workflow, node: list[Any]) -> Any:
@@ -177,7 +241,7 @@ async def run_async(flow: aio.Workflow, node: list[Any]) -> Any:
             first = await flow.select(signal=flow.signal_of(label), timer=flow.timer(ms / 1000))
             await flow.step("s", work_async, f"{label}={first.name}", 0)
             return first.name
-    return await run_failing_async(flow, node)
+    return await run_explicit_async(flow, node)
 
 
 async def serve_async(ticket: str, kind: str) -> None:

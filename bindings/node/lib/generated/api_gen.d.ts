@@ -2047,8 +2047,14 @@ export const JOBS_COMMAND_SET: 12;
 /** end the function, and start it again with the payload `data` */
 export const JOBS_COMMAND_CONTINUE_AS_NEW: 13;
 
-/** refuse further signals; from then on a wait gives DEADLINE_EXCEEDED if none is left */
+/** refuse further signals; from then on a wait gives DEADLINE_EXCEEDED if none is left; with a `name`, only a `handle` does */
 export const JOBS_COMMAND_CLOSE_SIGNALS: 14;
+
+/** like `wait`, for a handler, whose end aspen_jobs_worker_reply reports */
+export const JOBS_COMMAND_HANDLE: 15;
+
+/** like `sleep`, until the worker withdraws it; a `duration_ns` of 0 means no limit */
+export const JOBS_COMMAND_CONDITION: 16;
 
 /** as a consequence of its start or of a delivered outcome */
 export const JOBS_TIMING_TURN: 0;
@@ -2076,6 +2082,12 @@ export const JOBS_CHANGE_ABANDON: 5;
 
 /** a strict run pauses because of `reason`, and any other gets a warning; `command` is ignored */
 export const JOBS_CHANGE_PAUSE: 6;
+
+/** the branch with the number `command` has failed with `reason`, and nothing has awaited it */
+export const JOBS_CHANGE_FAIL_BRANCH: 7;
+
+/** something has awaited that branch since */
+export const JOBS_CHANGE_AWAIT_BRANCH: 8;
 
 /** `data` is its value, and `text` is stored with it for the binding */
 export const JOBS_TRY_RETURNED: 0;
@@ -2127,7 +2139,7 @@ export interface JobsAction {
   text: string;
   /** of `run` and `compensate`: the idempotency key, which is the same in every try */
   key: string;
-  /** of `run`: identifies the try */
+  /** of `run`: identifies the try; of a signal: 0 unless it is a request */
   number: number;
   /** of `run`: counts the step's tries under its policy, from 1 */
   attempt: number;
@@ -2402,6 +2414,13 @@ export function jobsSignal(
   node: NodeHandle, tag: number, timeoutNs: number, id: string, name: string, value: Uint8Array, json: boolean,
 ): Promise<void>;
 
+/** Sends a signal, and waits for its handler's result of up to 64 KiB. A refusal gives REMOTE_ERROR, and
+ * the job's end without a result CANCELLED. After a timeout, the handler may still run. It needs cluster
+ * version 7. */
+export function jobsSendRequest(
+  node: NodeHandle, tag: number, timeoutNs: number, id: string, name: string, value: Uint8Array, json: boolean,
+): Promise<JobsValue>;
+
 /** Reads the steps, signals, sleeps, children and attempts of a job's current run, oldest first. */
 export function jobsHistory(
   node: NodeHandle, tag: number, timeoutNs: number, id: string,
@@ -2667,8 +2686,8 @@ export function jobsWorkerCancelGrace(
   jobsWorker: JobsWorkerHandle, token: bigint, command: bigint, graceNs: number,
 ): number;
 
-/** Withdraws, resumes or cancels a command, refuses a signal, or pauses the run. Does not wait, and
- * ignores a request that has ended. */
+/** Withdraws, resumes or cancels a command, refuses a signal, reports a branch, or pauses the run. Does
+ * not wait, and ignores a request that has ended. */
 export function jobsWorkerChange(
   jobsWorker: JobsWorkerHandle, token: bigint, command: bigint, change: number, reason: string,
 ): number;
@@ -2677,6 +2696,14 @@ export function jobsWorkerChange(
  * action. Does not wait, and ignores a request that has ended. */
 export function jobsWorkerComplete(
   jobsWorker: JobsWorkerHandle, token: bigint, command: bigint, number: number, end: number, data: Uint8Array, json: boolean, text: string,
+): number;
+
+/** Says that the handler has ended which got the value of the `handle` command. If it `returned`, `data`
+ * is a request's result. If it `rejected` the signal, `text` says why. If it `failed` with the error
+ * `text`, the run pauses. A request is refused instead if `cause` is a command whose error the handler
+ * did not catch. Does not wait, and ignores a request that has ended. */
+export function jobsWorkerReply(
+  jobsWorker: JobsWorkerHandle, token: bigint, command: bigint, end: number, cause: bigint, data: Uint8Array, json: boolean, text: string,
 ): number;
 
 /** Says that the workflow's function, or the current compensation, has returned or `failed`. `cause` is

@@ -1773,6 +1773,8 @@ exports.JOBS_COMMAND_VERSION = 11;
 exports.JOBS_COMMAND_SET = 12;
 exports.JOBS_COMMAND_CONTINUE_AS_NEW = 13;
 exports.JOBS_COMMAND_CLOSE_SIGNALS = 14;
+exports.JOBS_COMMAND_HANDLE = 15;
+exports.JOBS_COMMAND_CONDITION = 16;
 exports.JOBS_TIMING_TURN = 0;
 exports.JOBS_TIMING_STRAY = 1;
 exports.JOBS_TIMING_RACE = 2;
@@ -1782,6 +1784,8 @@ exports.JOBS_CHANGE_CANCEL = 3;
 exports.JOBS_CHANGE_REFUSE = 4;
 exports.JOBS_CHANGE_ABANDON = 5;
 exports.JOBS_CHANGE_PAUSE = 6;
+exports.JOBS_CHANGE_FAIL_BRANCH = 7;
+exports.JOBS_CHANGE_AWAIT_BRANCH = 8;
 exports.JOBS_TRY_RETURNED = 0;
 exports.JOBS_TRY_FAILED = 1;
 exports.JOBS_TRY_REJECTED = 2;
@@ -1805,6 +1809,8 @@ exports.jobsCancel = (...args) => native.jobsCancel(...args).then(readJobsCancel
 exports.jobsTerminate = (...args) => native.jobsTerminate(...args).then(readJobsCancelled);
 exports.jobsRetry = native.jobsRetry;
 exports.jobsSignal = native.jobsSignal;
+/** @param {unknown[]} args */
+exports.jobsSendRequest = (...args) => native.jobsSendRequest(...args).then(readJobsValue);
 /** @param {unknown[]} args */
 exports.jobsHistory = (...args) => native.jobsHistory(...args).then(readJobsEventList);
 /** @param {unknown[]} args */
@@ -1883,6 +1889,7 @@ exports.jobsWorkerConfine = native.jobsWorkerConfine;
 exports.jobsWorkerCancelGrace = native.jobsWorkerCancelGrace;
 exports.jobsWorkerChange = native.jobsWorkerChange;
 exports.jobsWorkerComplete = native.jobsWorkerComplete;
+exports.jobsWorkerReply = native.jobsWorkerReply;
 exports.jobsWorkerEnd = native.jobsWorkerEnd;
 /** @param {unknown[]} args */
 exports.jobsWorkerTurn = (...args) => native.jobsWorkerTurn(...args).then(readJobsActionList);

@@ -755,6 +755,23 @@ exports.jobsSignal = (handle, id, name, value, json, options) => {
 /**
  * @param {api.NodeHandle} handle
  * @param {string} id
+ * @param {string} name
+ * @param {Bytes} value
+ * @param {boolean} json
+ * @param {CallOptions} [options]
+ */
+exports.jobsSendRequest = (handle, id, name, value, json, options) => {
+  return invoke(api.jobsSendRequest, handle, options,
+    text(id, 'id'),
+    text(name, 'name'),
+    bytes(value, 'value'),
+    json,
+  );
+};
+
+/**
+ * @param {api.NodeHandle} handle
+ * @param {string} id
  * @param {CallOptions} [options]
  */
 exports.jobsHistory = (handle, id, options) => {

@@ -76,6 +76,8 @@ class Defaults(NamedTuple):
     uniform_endings: bool
     wide_writes: str
     server_keeps_node: bool
+    races: str
+    failed_branches: str
     lost_workers: str
     temporary_children: str
     loss_lines: str
@@ -154,6 +156,8 @@ UNSTATED = Defaults(
     uniform_endings=False,
     wide_writes="warn",
     server_keeps_node=False,
+    races="inferred",
+    failed_branches="report",
     lost_workers="excuse",
     temporary_children="keep",
     loss_lines="stderr",
@@ -232,6 +236,8 @@ BY_RELEASE = {
         uniform_endings=False,
         wide_writes="warn",
         server_keeps_node=False,
+        races="inferred",
+        failed_branches="report",
         lost_workers="excuse",
         temporary_children="keep",
         loss_lines="silent",
@@ -309,6 +315,8 @@ BY_RELEASE = {
         uniform_endings=False,
         wide_writes="warn",
         server_keeps_node=False,
+        races="inferred",
+        failed_branches="report",
         lost_workers="excuse",
         temporary_children="keep",
         loss_lines="silent",
@@ -386,6 +394,8 @@ BY_RELEASE = {
         uniform_endings=False,
         wide_writes="warn",
         server_keeps_node=False,
+        races="inferred",
+        failed_branches="report",
         lost_workers="excuse",
         temporary_children="keep",
         loss_lines="stderr",
@@ -397,7 +407,7 @@ BY_RELEASE = {
         on_error="pause",
         bad_signals="skip",
         lossy_values="refuse",
-        actor_state="attributes",
+        actor_state="declared",
         step_values="typed",
         on_wait="drop",
         asyncio_sleep="durable",
@@ -463,6 +473,8 @@ BY_RELEASE = {
         uniform_endings=True,
         wide_writes="refuse",
         server_keeps_node=True,
+        races="explicit",
+        failed_branches="pause",
         lost_workers="count",
         temporary_children="forget",
         loss_lines="stderr",
@@ -474,7 +486,7 @@ VALUES = {
     "on_error": ("compensate", "pause"),
     "bad_signals": ("raise", "skip"),
     "lossy_values": ("warn", "refuse"),
-    "actor_state": ("fields", "attributes", "stored"),
+    "actor_state": ("fields", "attributes", "stored", "declared"),
     "step_values": ("json", "typed"),
     "on_wait": ("unwind", "drop"),
     "asyncio_sleep": ("local", "durable"),
@@ -528,6 +540,8 @@ VALUES = {
     "thread_errors": ("system", "overloaded"),
     "hosts_at_exit": ("leave", "close"),
     "wide_writes": ("warn", "refuse"),
+    "races": ("inferred", "explicit"),
+    "failed_branches": ("report", "pause"),
     "lost_workers": ("excuse", "count"),
     "temporary_children": ("keep", "forget"),
     "loss_lines": ("silent", "stderr"),

@@ -10,6 +10,7 @@ if TYPE_CHECKING:
 
     from .._actors import _actor_host, _state
     from .._jobs import _flow, _flow_base, _flow_steps, _job_worker
+    from .._jobs.legacy import _inference
     from . import _aio_run
 else:
     asyncio = LazyModule("asyncio")
@@ -19,6 +20,7 @@ else:
     _flow = LazyModule("aspen._jobs._flow")
     _flow_base = LazyModule("aspen._jobs._flow_base")
     _flow_steps = LazyModule("aspen._jobs._flow_steps")
+    _inference = LazyModule("aspen._jobs.legacy._inference")
     _job_worker = LazyModule("aspen._jobs._job_worker")
     _state = LazyModule("aspen._actors._state")
 
@@ -28,6 +30,7 @@ __all__ = [
     "_flow",
     "_flow_base",
     "_flow_steps",
+    "_inference",
     "_job_worker",
     "_state",
     "asyncio",

@@ -58,6 +58,10 @@ class Job(JobBase):
         """As `aspen.Job.signal`."""
         await run(_api.jobs_signal(self._node, self.id, name, *encode(value, "signal's value"), timeout=timeout))
 
+    async def request(self, name: str, value: object = None, *, timeout: Duration | None = None, returns: Any = Any) -> Any:
+        """As `aspen.Job.request`."""
+        return await run(self._request(name, value, timeout, returns))
+
     async def link(self, other: Party | str, *, trap: bool = False, timeout: Duration | None = None) -> None:
         """As `aspen.Job.link`."""
         await run(self._relate(_api.daemon_link, other, timeout, trap=trap))

@@ -15,6 +15,7 @@ from .._base._durations import Duration
 from ._flow_async import AsyncWorkflow
 from ._flow_base import Compensation, FlowBase, Selected, first_ended
 from ._flow_commands import Command, Outcome
+from ._flow_handlers import in_handler
 from ._flow_steps import Plain, StepPolicy, T
 from ._flow_threads import Branch, Threads
 from ._job_attempt import JobAttempt, Suspended
@@ -136,6 +137,40 @@ class Workflow(FlowBase):
         """
         return self._perform(self._wait(name, timeout, returns))
 
+    def on(self, name: str, handler: Callable[[Any], object]) -> None:
+        """Calls `handler(value)` for each signal `name`, one at a time and in order. It may use the flow.
+
+        `job.request` gets its result. It refuses a signal by raising PermanentError; another error pauses the run.
+        The run ends only when its handlers have had every signal.
+        """
+        receiver, handlers = self._receiver(name, handler), self._handlers
+
+        def receive(flow: Workflow) -> None:
+            in_handler.set(True)
+            while True:
+                command = flow._issue(receiver(), True)
+                flow._threads.wait(flow._branch, command)
+                if not handlers.begin(command):
+                    return
+                try:
+                    value, error = require_plain(handler(command.result()), "a handler of a blocking workflow"), None
+                except BaseException as failure:
+                    value, error = None, failure
+                if not handlers.end(command, value, error):
+                    return
+
+        handlers.branches[name] = self.spawn(receive)
+
+    def condition(self, predicate: Callable[[], object], timeout: Duration | None = None) -> bool:
+        """Waits until handlers or other branches have made `predicate()` true. False at the timeout."""
+        if (ends := self._condition(predicate, timeout)) is None:
+            return True
+        try:
+            self._threads.wait(self._branch, *ends)
+        finally:
+            self._commands.conditions.pop(ends[0], None)
+        return bool((ends[0] if ends[0].order else ends[1]).result())
+
     def start(self, kind: str, payload: object = None, **options: Unpack[SubmitOptions]) -> str:
         """Submits a child job, once, and returns its id. It is cancelled if this workflow ends first."""
         return cast(str, self._perform(self._start(kind, payload, options)))
@@ -165,8 +200,13 @@ class Workflow(FlowBase):
         self._perform(self._send(job, name, value))
 
     def close_signals(self) -> None:
-        """Refuses further signals. From then on, a wait raises DeadlineExceeded if no signal is left."""
+        """Refuses further signals. From then on, a wait raises DeadlineExceeded if no signal is left.
+
+        Outside a handler, it returns when the handlers have had the signals that were left.
+        """
         self._perform(self._close_signals())
+        if not in_handler.get():
+            self._join_handlers()
 
     def now(self) -> datetime:
         """The time in UTC, to a millisecond. It is recorded as a step, so a replay gets the same."""
@@ -241,7 +281,11 @@ class Workflow(FlowBase):
         return cast(bool, self._perform(self._version(name)))
 
     def continue_as_new(self, payload: object = None) -> NoReturn:
-        """Starts the workflow again, under its id, with `payload` and no steps. Unreceived signals stay."""
+        """Starts the workflow again, under its id, with `payload` and no steps. Unreceived signals stay.
+
+        Handlers that are running finish first.
+        """
+        self._handlers.defer(lambda: self._issue(self._continue(payload), False))
         self._perform(self._continue(payload))
         raise Suspended
 
@@ -261,15 +305,33 @@ class Workflow(FlowBase):
 
     def _result_of(self, outcome: Outcome) -> Any:
         self._threads.wait(self._branch, outcome)
-        if isinstance(outcome, Branch):
+        if isinstance(outcome, Branch) and not outcome.is_observed:
             outcome.is_observed = True
+            self._commands.report_branch(outcome.number, None)
         return outcome.result()
+
+    def _join_handlers(self) -> None:
+        while unfinished := [one for one in self._handlers.branches.values() if not one.done()]:
+            self._threads.wait(self._branch, unfinished[0]._outcome)
+
+    def _run_function(self, function: Callable[[], object]) -> object:
+        try:
+            value = function()
+        except Suspended:
+            if self._handlers.continuation is not None:
+                self._threads.wait(None, Outcome())
+            raise
+        if self._handlers.branches:
+            if not self._handlers.is_closed:
+                self._perform(self._close_signals(only_for_handlers=True))
+            self._join_handlers()
+        return value
 
     def _drive(self, function: Callable[[], object]) -> object:
         """Runs the attempt. Returns or raises what the function or a failed compensation did, or raises Suspended."""
         self._root = self
         self._threads = Threads(self)
-        outcome = self._threads.run(function)
+        outcome = self._threads.run(lambda: self._run_function(function))
         if not inspect.isawaitable(outcome.value):
             return self._threads.finish(outcome)
         # Only its result shows that a wrapped function is async. Its body has not started.

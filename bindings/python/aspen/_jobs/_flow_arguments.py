@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import dataclasses
-import dis
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from enum import Enum
-from functools import lru_cache, partial
+from functools import partial
 from itertools import islice
-from types import CodeType, FunctionType
+from types import FunctionType
 
 _ITEMS_MAX = 16  # of a container
 _DEPTH_MAX = 2
@@ -40,26 +39,16 @@ def _scalars(values: Iterable[object], depth: int) -> Iterator[object]:
             yield from _scalars(_parts(value), depth - 1)
 
 
-@lru_cache(1024)
-def _changes_captured(code: CodeType) -> bool:
-    return any(one.opname == "STORE_DEREF" for one in dis.get_instructions(code))
-
-
-def _captured(function: object) -> Iterator[object]:
-    if isinstance(function, FunctionType):
-        yield from function.__defaults__ or ()
-        if function.__closure__ and not _changes_captured(function.__code__):
-            yield from (cell.cell_contents for cell in function.__closure__)
-
-
-def describe_arguments(function: Callable[..., object], args: tuple[object, ...]) -> bytes:
+def describe_arguments(function: Callable[..., object], args: tuple[object, ...], captured: Callable[[object], Iterable[object]] | None) -> bytes:
     """Empty if nothing is known. It leaves out what steps usually change: captured containers, and lists."""
     if isinstance(function, partial):
         args = (*function.args, *args, *function.keywords.values())
         function = function.func
     with suppress(ValueError, RuntimeError):  # a variable without a value, or a container that a step is changing
         items = [arg for arg in args if not isinstance(arg, list)] or args
-        found = [*_scalars(items, _DEPTH_MAX), *_scalars(_captured(function), 0)]
+        defaults = function.__defaults__ or () if isinstance(function, FunctionType) else ()
+        bound = (*defaults, *captured(function)) if captured else defaults
+        found = [*_scalars(items, _DEPTH_MAX), *_scalars(bound, 0)]
         if found:
             return repr(found).encode(errors="replace")
     return b""

@@ -22,9 +22,10 @@ from .._base._durations import Duration
 from .._base._pool import RETRY_SECONDS, failed_starts
 from ._flow_base import Compensation, FlowBase, Selected, first_ended
 from ._flow_commands import Action, Command, Outcome
+from ._flow_handlers import in_handler
 from ._flow_loop import WrappedLoop, scope
 from ._flow_steps import Plain, Step, StepAttempt, StepPolicy, T, running_step, timed_thread
-from ._flow_tasks import Routine
+from ._flow_tasks import Branch, Routine
 from ._job_attempt import Suspended
 from ._job_calls import JobBase, SubmitOptions
 
@@ -97,6 +98,13 @@ class AsyncFlowHandle:
     def cancel(self) -> None:
         """As `aspen.FlowHandle.cancel`."""
         self._flow._commands.cancel(self._outcome)
+
+
+class _Closing(AsyncFlowHandle):
+    async def result(self) -> None:
+        await super().result()
+        if not in_handler.get():
+            await self._flow._join_handlers()
 
 
 async def _call_on_thread(step: Step) -> Any:
@@ -201,6 +209,38 @@ class AsyncWorkflow(FlowBase):
         """As `aspen.Workflow.wait`."""
         return self._lazy(self._wait(name, timeout, returns))
 
+    def on(self, name: str, handler: Callable[[Any], object]) -> None:
+        """As `aspen.Workflow.on`. The handler may be async."""
+        receiver, handlers = self._receiver(name, handler), self._handlers
+
+        async def receive() -> None:
+            in_handler.set(True)
+            while True:
+                command = self._issue(receiver(), True)
+                await self._routine.wait(command)
+                if not handlers.begin(command):
+                    return
+                try:
+                    value, error = await awaited(handler(command.result())), None
+                except (KeyboardInterrupt, GeneratorExit):
+                    raise
+                except BaseException as failure:
+                    value, error = None, failure
+                if not handlers.end(command, value, error):
+                    return
+
+        handlers.branches[name] = asyncio.create_task(receive())
+
+    async def condition(self, predicate: Callable[[], object], timeout: Duration | None = None) -> bool:
+        """As `aspen.Workflow.condition`."""
+        if (ends := self._condition(predicate, timeout)) is None:
+            return True
+        try:
+            await self._routine.wait(*ends)
+        finally:
+            self._commands.conditions.pop(ends[0], None)
+        return bool((ends[0] if ends[0].order else ends[1]).result())
+
     @_as_async
     def start(self, kind: str, payload: object = None, **options: Unpack[SubmitOptions]) -> Coroutine[Any, Any, str]:
         """As `aspen.Workflow.start`."""
@@ -235,7 +275,7 @@ class AsyncWorkflow(FlowBase):
 
     def close_signals(self) -> AsyncFlowHandle:
         """As `aspen.Workflow.close_signals`. It also takes effect without `await`."""
-        return self._begin(self._close_signals())
+        return _Closing(self, self._issue(self._close_signals(), True))
 
     @_as_async
     def now(self) -> Coroutine[Any, Any, datetime]:
@@ -288,9 +328,12 @@ class AsyncWorkflow(FlowBase):
         """As `aspen.Workflow.select`. It also takes the flow's other calls, coroutines and tasks."""
         if not handles:
             raise TypeError("select needs at least one handle, as in select(approval=flow.signal_of('approval'))")
-        outcomes = {name: self._outcome_of(handle) for name, handle in handles.items()}
+        started = {name: self._started(handle) for name, handle in handles.items()}
+        outcomes = {name: one if isinstance(one, Outcome) else self._outcome_of(one) for name, one in started.items()}
         await self._routine.wait(*outcomes.values())
         name = first_ended(outcomes) or ""
+        if isinstance(winner := started[name], Branch):
+            winner.is_observed = True
         return Selected(name, outcomes[name].result())
 
     @_as_async
@@ -301,10 +344,15 @@ class AsyncWorkflow(FlowBase):
     @_as_async
     def continue_as_new(self, payload: object = None) -> NoReturn:
         """As `aspen.Workflow.continue_as_new`, with or without `await`."""
+        self._handlers.defer(partial(self._continue_now, payload))
+        self._continue_now(payload)
+        raise Suspended
+
+    def _continue_now(self, payload: object) -> None:
+        self._routine.report_branches()
         self._issue(self._continue(payload), False)
         self._commands.fenced = True
         self._routine.end_solo()
-        raise Suspended
 
     def _issue(self, command: Command, concurrent: bool) -> Command:
         return self._routine.issue(command, concurrent)
@@ -381,7 +429,7 @@ class AsyncWorkflow(FlowBase):
                 self._commands.set_withdrawn(command, True, _native.JOBS_CHANGE_ABANDON)
         return {name: command.result() for name, command in commands.items()}
 
-    def _outcome_of(self, handle: Awaitable[Any]) -> Outcome:
+    def _started(self, handle: Awaitable[Any]) -> Command | asyncio.Future[Any]:
         if isinstance(handle, AsyncFlowHandle):
             return handle._outcome
         if isinstance(handle, FlowCall) and handle.command is not None:
@@ -389,14 +437,34 @@ class AsyncWorkflow(FlowBase):
                 handle.close()
                 self._issue(handle.command, True)
             return handle.command
+        return asyncio.ensure_future(handle)
+
+    def _outcome_of(self, task: asyncio.Future[Any]) -> Outcome:
         outcome = Outcome()
 
-        def on_done(task: asyncio.Future[Any]) -> None:
-            error = asyncio.CancelledError() if task.cancelled() else task.exception()
+        def on_done(_: object) -> None:
+            error = asyncio.CancelledError() if task.cancelled() else asyncio.Future.exception(task)
             self._commands.settle(outcome, None if error is not None else task.result(), error)
 
-        asyncio.ensure_future(handle).add_done_callback(on_done)
+        task.add_done_callback(on_done)
         return outcome
+
+    async def _join_handlers(self) -> None:
+        while unfinished := [task for task in self._handlers.branches.values() if not task.done()]:
+            await asyncio.wait(unfinished)
+
+    async def _run_function(self, function: Callable[[], object]) -> object:
+        try:
+            value = await awaited(function())
+        except Suspended:
+            if self._handlers.continuation is not None:
+                await self._routine.wait(Outcome())
+            raise
+        if self._handlers.branches:
+            if not self._handlers.is_closed:
+                await self._begin(self._close_signals(only_for_handlers=True))
+            await self._join_handlers()
+        return value
 
     async def _drive(self, function: Callable[[], object]) -> Any:
         """Runs the attempt. Returns or raises what the function or a failed compensation did, or raises Suspended."""
@@ -406,11 +474,11 @@ class AsyncWorkflow(FlowBase):
         self._real = real = WrappedLoop.acquire(self._event_loop)
         is_cancelled = True
         try:
-            self._routine = Routine(self, real, function, True)
+            self._routine = Routine(self, real, partial(self._run_function, function), True)
             while (action := await self._take_turns())[0] == _native.JOBS_ACTION_KIND_COMPENSATE:
                 self._routine.stop(False)
                 await self._routine.until_unwound()
-                self._commands.begin_compensation()
+                self._begin_compensation()
                 self._routine = Routine(self, real, partial(self._compensate, action), False)
             is_cancelled = False
         finally:

@@ -12,14 +12,16 @@ from .. import _api_gen as _api
 from .. import _native
 from .._actors._actor_class import kind_of
 from .._base._arguments import to_name
-from .._base._callables import Loop
+from .._base._callables import Loop, require_plain
 from .._base._defaults import defaults_of, to_option
 from .._base._durations import Duration, to_delay_ns
+from .._base._lazy import _inference
 from .._base._values import from_unix_ms
 from .._payload._codec import reply_reader
-from .._payload._handlers import StepType
+from .._payload._handlers import StepType, parameter_type
 from ._flow_arguments import describe_arguments
-from ._flow_commands import Command, Commands, Outcome, caller
+from ._flow_commands import Command, Commands, Outcome
+from ._flow_handlers import Handlers
 from ._flow_steps import Step, StepPolicy
 from ._job_attempt import JobAttempt, Request
 from ._job_calls import JobBase, SubmitOptions, decode, encode, submitted
@@ -79,6 +81,8 @@ class FlowBase(JobAttempt):
         self._steps_have_timeout = isinstance(policy, StepPolicy) and policy.timeout is not None
         skips_bad_signals = (options.bad_signals or defaults_of(release).bad_signals) == "skip"
         self._commands = Commands(self, skips_bad_signals, policy != "none")
+        self._handlers = Handlers(self._commands, self.id)
+        self._infers = defaults_of(release).races == "inferred"
 
     def renamed(self, former: str, name: str) -> None:
         """Lets the following steps `name` use what was recorded under the name `former`."""
@@ -86,19 +90,26 @@ class FlowBase(JobAttempt):
 
     def set(self, name: str, value: object) -> None:
         """Publishes a value of up to 64 KiB, which `job.get(name)` reads without a worker. It does not wait."""
-        command = Command(_native.JOBS_COMMAND_SET, to_name(name, "value name"), caller())
+        command = Command(_native.JOBS_COMMAND_SET, to_name(name, "value name"), self._place())
         command.data, command.json = encode(value, "published value")
         self._issue(command, True)
 
     def defer(self, name: str, function: Callable[[], object]) -> None:
         """Registers a compensation for what follows, so it runs also if that has no outcome. It does not wait."""
         _check_functions(function, None)
-        command = Command(_native.JOBS_COMMAND_DEFER, to_name(name, "step name"), caller())
+        command = Command(_native.JOBS_COMMAND_DEFER, to_name(name, "step name"), self._place())
         command.compensate = lambda _data, _json: function()
         self._issue(command, True)
 
     def _issue(self, command: Command, concurrent: bool) -> Command:
         raise NotImplementedError
+
+    def _place(self) -> str:
+        return _inference.caller() if self._infers else ""
+
+    def _begin_compensation(self) -> None:
+        self._commands.begin_compensation()
+        self._handlers = Handlers(self._commands, self.id)
 
     def _step(
         self,
@@ -116,9 +127,9 @@ class FlowBase(JobAttempt):
         def read(data: bytes, json: bool) -> Any:
             return declared.check(decode(data, json))
 
-        command = Command(_native.JOBS_COMMAND_STEP, to_name(name, "step name"), caller(), read)
+        command = Command(_native.JOBS_COMMAND_STEP, to_name(name, "step name"), self._place(), read)
         command.step = Step(*call, declared, self._steps_have_timeout if policy is None else policy.timeout is not None)
-        command.data = describe_arguments(*call)
+        command.data = describe_arguments(*call, _inference.captured if self._infers else None)
         if policy is not None:
             command.options, command.grace_ns = policy._options(), policy._grace_ns()
         if compensate is not None:
@@ -139,8 +150,9 @@ class FlowBase(JobAttempt):
     def _uuid(self) -> Command:
         return self._recorded("aspen.uuid", lambda: str(uuid.uuid4()), uuid.UUID)
 
-    def _close_signals(self) -> Command:
-        return Command(_native.JOBS_COMMAND_CLOSE_SIGNALS, "", caller())
+    def _close_signals(self, only_for_handlers: bool = False) -> Command:
+        self._handlers.is_closed = True
+        return Command(_native.JOBS_COMMAND_CLOSE_SIGNALS, "handlers" if only_for_handlers else "", self._place())
 
     def _parallel(
         self, steps: Mapping[str, Callable[[], Any]], compensate: Mapping[str, Compensation] | None
@@ -151,17 +163,34 @@ class FlowBase(JobAttempt):
         return {name: self._step(name, (function, ()), undo.get(name), ..., None) for name, function in steps.items()}
 
     def _sleep(self, seconds: Duration) -> Command:
-        command = Command(_native.JOBS_COMMAND_SLEEP, "", caller())
+        command = Command(_native.JOBS_COMMAND_SLEEP, "", self._place())
         command.duration_ns = to_delay_ns(seconds, "seconds")
         return command
 
     def _wait(self, name: str, timeout: Duration | None, returns: Any) -> Command:
-        command = Command(_native.JOBS_COMMAND_WAIT, to_name(name, "signal name"), caller(), reply_reader(returns))
+        command = Command(_native.JOBS_COMMAND_WAIT, to_name(name, "signal name"), self._place(), reply_reader(returns))
         command.duration_ns = 0 if timeout is None else to_delay_ns(timeout, "timeout") or 1
         return command
 
+    def _receiver(self, name: str, handler: Callable[[Any], object]) -> Callable[[], Command]:
+        """Makes the commands that receive the handler's signals."""
+        self._handlers.check(to_name(name, "signal name"), handler)
+        place, read = self._place(), reply_reader(parameter_type(handler) if self._typed else Any)
+        return lambda: Command(_native.JOBS_COMMAND_HANDLE, name, place, read)
+
+    def _condition(self, predicate: Callable[[], object], timeout: Duration | None) -> tuple[Outcome, Command] | None:
+        """What ends when it holds, and what ends at the timeout. None if it holds now."""
+        command = Command(_native.JOBS_COMMAND_CONDITION, "", self._place())
+        command.duration_ns = 0 if timeout is None else to_delay_ns(timeout, "timeout") or 1
+        if require_plain(predicate(), "a condition"):
+            return None
+        met = Outcome()
+        self._issue(command, True)
+        self._commands.conditions[met] = predicate
+        return met, command
+
     def _start(self, kind: str, payload: object, options: SubmitOptions) -> Command:
-        command = Command(_native.JOBS_COMMAND_START, to_name(kind, "job kind"), caller(), lambda id, _: id.decode())
+        command = Command(_native.JOBS_COMMAND_START, to_name(kind, "job kind"), self._place(), lambda id, _: id.decode())
         command.data, command.json = encode(payload, "payload")
         if given := submitted(options):
             command.confined = given.pop("confined")
@@ -169,7 +198,7 @@ class FlowBase(JobAttempt):
         return command
 
     def _join(self, child: str, returns: Any) -> Command:
-        return Command(_native.JOBS_COMMAND_JOIN, to_name(child, "job id"), caller(), reply_reader(returns))
+        return Command(_native.JOBS_COMMAND_JOIN, to_name(child, "job id"), self._place(), reply_reader(returns))
 
     def _child(
         self, kind: str, payload: object, returns: Any, compensate: Compensation | None, options: SubmitOptions
@@ -185,21 +214,21 @@ class FlowBase(JobAttempt):
     def _call(self, actor: tuple[type | str, str], method: str, data: bytes, returns: Any) -> Command:
         read = reply_reader(returns)
         name = to_name(method, "method")
-        command = Command(_native.JOBS_COMMAND_CALL, name, caller(), lambda reply, _: read(reply or b"null", True))
+        command = Command(_native.JOBS_COMMAND_CALL, name, self._place(), lambda reply, _: read(reply or b"null", True))
         command.names = kind_of(actor[0]), actor[1]
         command.data, command.json = data, True
         return command
 
     def _send(self, job: JobBase | str, name: str, value: object) -> Command:
-        command = Command(_native.JOBS_COMMAND_SEND, to_name(name, "signal name"), caller())
+        command = Command(_native.JOBS_COMMAND_SEND, to_name(name, "signal name"), self._place())
         command.names = (job.id if isinstance(job, JobBase) else to_name(job, "job id"), "")
         command.data, command.json = encode(value, "signal's value")
         return command
 
     def _version(self, name: str) -> Command:
-        return Command(_native.JOBS_COMMAND_VERSION, to_name(name, "version name"), caller(), decode)
+        return Command(_native.JOBS_COMMAND_VERSION, to_name(name, "version name"), self._place(), decode)
 
     def _continue(self, payload: object) -> Command:
-        command = Command(_native.JOBS_COMMAND_CONTINUE_AS_NEW, "", caller())
+        command = Command(_native.JOBS_COMMAND_CONTINUE_AS_NEW, "", self._place())
         command.data, command.json = encode(payload, "payload")
         return command

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-import sys
 from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
@@ -25,6 +24,7 @@ Action = tuple[int, int, bytes, bool, str, str, int, int, bool, int, int]
 Reader = Callable[[bytes, bool], Any]
 
 _PAYLOAD_CAUSE = 2**32 - 1
+_WAITS = _native.JOBS_COMMAND_WAIT, _native.JOBS_COMMAND_HANDLE
 _NEVER_OPEN = frozenset(
     (
         _native.JOBS_COMMAND_DEADLINE,
@@ -34,15 +34,6 @@ _NEVER_OPEN = frozenset(
         _native.JOBS_COMMAND_CONTINUE_AS_NEW,
     )
 )
-_PACKAGE = __name__.partition(".")[0] + "."
-
-
-def caller() -> str:
-    """The file and line of the program's call, for errors."""
-    frame = sys._getframe(2)
-    while frame.f_back is not None and frame.f_globals.get("__name__", "").startswith(_PACKAGE):
-        frame = frame.f_back
-    return f"{frame.f_code.co_filename}:{frame.f_lineno}"
 
 
 class Outcome:
@@ -77,6 +68,7 @@ class Command(Outcome):
         self.compensate: Reader | None = None
         self.number = 0
         self.withdrawn = False
+        self.is_request = False  # of the signal that it has received
         self.counts_as_open = kind not in _NEVER_OPEN
 
 
@@ -100,6 +92,7 @@ class Commands:
         self._failed: dict[int, int] = {}  # the numbers of commands, by the id of the error
         self._timeout = 0  # the command of the last `asyncio.timeout` that has fired
         self.turn = Call(partial(_native.jobs_worker_turn, *self._of, 0), _native.read_jobs_action_list)
+        self.conditions: dict[Outcome, Callable[[], object]] = {}
         self.open = 0  # without deadlines
         self.fenced = False  # nothing that the function does counts
 
@@ -151,7 +144,7 @@ class Commands:
             try:
                 value = command.read(data, json)
             except Exception as failure:
-                is_bad_signal = isinstance(failure, DecodeError) and command.kind == _native.JOBS_COMMAND_WAIT
+                is_bad_signal = isinstance(failure, DecodeError) and command.kind in _WAITS
                 if is_bad_signal and self._skips_bad_signals:
                     _native.jobs_worker_change(*self._of, number, _native.JOBS_CHANGE_REFUSE, str(failure))
                     return
@@ -167,7 +160,7 @@ class Commands:
         if command.kind == _native.JOBS_COMMAND_DEADLINE and not command.name:
             self._timeout = number
         self.open -= command.counts_as_open and not command.withdrawn
-        command.step = None
+        command.step, command.is_request = None, action[6] != 0
         self.settle(command, value, error)
 
     def settle(self, outcome: Outcome, value: object, error: BaseException | None) -> None:
@@ -175,6 +168,41 @@ class Commands:
         for listener in outcome.listeners:
             listener()
         outcome.listeners.clear()
+
+    def meet_condition(self) -> bool:
+        """Settles the oldest condition that holds, if any. Requires: all branches are blocked."""
+        for outcome, predicate in () if self.fenced else self.conditions.items():
+            error = None
+            try:
+                if not predicate():
+                    continue
+            except Exception as failure:
+                error = failure
+            del self.conditions[outcome]
+            self.settle(outcome, True, error)
+            return True
+        return False
+
+    def reply(self, command: Command, value: object, error: BaseException | None) -> None:
+        """The handler of the command's signal has returned, or raised `error`."""
+        body = b"", False
+        try:
+            if error is None and command.is_request:
+                body = encode(value, "handler's result")
+        except Exception as failure:
+            error = failure
+        if error is None:
+            end, cause, text = _native.JOBS_TRY_RETURNED, 0, ""
+        else:
+            end = _native.JOBS_TRY_REJECTED if isinstance(error, PermanentError) else _native.JOBS_TRY_FAILED
+            cause, text = self._cause_of(error), describe(error)
+        _native.jobs_worker_reply(*self._of, command.number, end, cause, *body, text)
+
+    def report_branch(self, number: int, error: BaseException | None) -> None:
+        """It has failed, and nothing has awaited it. None: something has, since."""
+        if not (self.fenced or isinstance(error, Suspended)):
+            change = _native.JOBS_CHANGE_AWAIT_BRANCH if error is None else _native.JOBS_CHANGE_FAIL_BRANCH
+            _native.jobs_worker_change(*self._of, number, change, "" if error is None else describe(error))
 
     def complete(self, run: Action, step: Step, value: object) -> None:
         try:
@@ -200,8 +228,10 @@ class Commands:
         if self.fenced:
             return
         self.fenced = True
-        causes = filter(None, map(self._command_of, _causes(error, set())))
-        _native.jobs_worker_end(*self._of, error is not None, next(causes, 0))
+        _native.jobs_worker_end(*self._of, error is not None, self._cause_of(error))
+
+    def _cause_of(self, error: BaseException | None) -> int:
+        return next(filter(None, map(self._command_of, _causes(error, set()))), 0)
 
     def _command_of(self, error: BaseException) -> int:
         is_timeout = type(error) is TimeoutError and type(error.__cause__).__name__ == "CancelledError"
@@ -210,3 +240,4 @@ class Commands:
     def begin_compensation(self) -> None:
         self.fenced = False
         self.open = 0
+        self.conditions.clear()

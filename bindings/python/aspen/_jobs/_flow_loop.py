@@ -1,7 +1,7 @@
 """Follows a workflow's tasks on the program's own event loop.
 
 A run has to know when all its tasks are blocked, and its timers have to be commands. A loop of its own would not do:
-released programs share sessions and locks between the function and its steps. So while any run is in progress, five
+released programs share sessions and locks between the function and its steps. So while any run is in progress, six
 methods of the loop object are wrapped. They act only in the run's context, and pass all other calls on.
 """
 
@@ -15,6 +15,7 @@ from typing import Any, Protocol
 
 class Follower(Protocol):
     is_ordered: bool
+    threads: set[asyncio.Future[Any]]
 
     def scheduled(self, callback: object, is_foreign: bool) -> None: ...
     def create_task(self, coroutine: Coroutine[Any, Any, Any], options: dict[str, Any]) -> asyncio.Task[Any]: ...
@@ -46,12 +47,13 @@ class WrappedLoop:
         self._loop = loop
         self._users = 0
         self.call_soon, self.call_later, self.time = (loop.call_soon, loop.call_later, loop.time)
-        self._call_at, self._create_task = loop.call_at, loop.create_task
+        self._call_at, self._create_task, self._run_in_executor = loop.call_at, loop.create_task, loop.run_in_executor
         wrappers: dict[str, object] = {
             "call_soon": self._soon,
             "call_at": self._at,
             "call_later": self._later,
             "create_task": self._task,
+            "run_in_executor": self._executor,
             "time": self._time,
         }
         if not hasattr(loop, "__dict__"):
@@ -105,6 +107,13 @@ class WrappedLoop:
     def _task(self, coro: Any, **options: Any) -> asyncio.Task[Any]:
         follower = self._follower(options.get("context"))
         return self._create_task(coro, **options) if follower is None else follower.create_task(coro, options)
+
+    def _executor(self, executor: Any, func: Callable[..., object], *args: Any) -> asyncio.Future[Any]:
+        future = self._run_in_executor(executor, func, *args)
+        if (follower := self._follower()) is not None:
+            follower.threads.add(future)
+            future.add_done_callback(follower.threads.discard, context=Context())
+        return future
 
     def _time(self) -> float:
         follower = self._follower()

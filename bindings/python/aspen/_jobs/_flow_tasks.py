@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import os
-import sys
-import sysconfig
+import logging
 import types
 import zlib
 from collections.abc import Callable, Coroutine, Generator
@@ -15,7 +13,7 @@ from typing import Any
 from .. import _native
 from .._base._callables import awaited
 from .._base._defaults import warn_of_conflict
-from . import _flow_python311
+from .._base._lazy import _inference
 from ._flow_base import FlowBase
 from ._flow_commands import Action, Command, Outcome
 from ._flow_loop import Scope, WrappedLoop, scope
@@ -24,12 +22,8 @@ from ._job_attempt import Suspended
 
 # A function that polls with `sleep(0)` counts as blocked after so many iterations of the loop.
 _ITERATIONS_MAX = 100_000
-_LIBRARIES = (*(sysconfig.get_path(name) for name in ("stdlib", "purelib")), os.path.dirname(os.path.dirname(__file__)))
-_ASYNCIO = os.path.dirname(asyncio.__file__)
-_OWN_WAITS = (
-    *(os.path.join(_ASYNCIO, name) for name in ("locks.py", "queues.py", "tasks.py", "taskgroups.py")),
-    os.path.dirname(__file__),
-)
+
+_log = logging.getLogger("aspen")
 
 
 @types.coroutine
@@ -45,45 +39,38 @@ class Branch(asyncio.Task[Any]):
         self._hash = salt + number
         self.strayed: int | None = None  # its commands since something else than the flow woke it
         self.unordered: tuple[int, int] | None = None  # which call of `as_completed` started it, and as which task
+        self.is_observed = False  # something has asked for its outcome
         super().__init__(coroutine, **options)
 
     def __hash__(self) -> int:
         return self._hash
 
+    def __await__(self) -> Generator[Any, None, Any]:
+        self.is_observed = self.done()  # otherwise the task that it wakes calls `result`
+        return super().__await__()
 
-def _is_started_by_address() -> bool:
-    """Only to refuse it: `asyncio.as_completed` starts coroutines in the order of a set."""
-    frame = sys._getframe(3)
-    while frame.f_back is not None and frame.f_code.co_filename == _OWN_WAITS[2]:
-        if frame.f_code.co_qualname.startswith(("as_completed", "_AsCompletedIterator")):
-            return True
-        frame = frame.f_back
-    return False
+    def result(self) -> Any:
+        self.is_observed = self.done()
+        return super().result()
 
+    def exception(self) -> BaseException | None:
+        self.is_observed = self.done()
+        return super().exception()
 
-def _foreign_wait(task: asyncio.Task[Any]) -> str | None:
-    """Only for an error: the program's line, if the task waits for a library or a thread."""
-    frames = []
-    coroutine: Any = task.get_coro()
-    while (frame := getattr(coroutine, "cr_frame", None)) is not None:
-        frames.append(frame)
-        coroutine = coroutine.cr_await
-    if not frames or frames[-1].f_code.co_filename.startswith(_OWN_WAITS):
-        return None
-    waiter = getattr(task, "_fut_waiter", None)
-    own = [frame for frame in frames if not frame.f_code.co_filename.startswith(_LIBRARIES)]
-    is_chained = any("_chain_future" in repr(callback) for callback, _ in getattr(waiter, "_callbacks", None) or ())
-    if type(waiter) is not asyncio.Future or (frames[-1] in own and not is_chained):
-        return None
-    frame = (own or frames)[-1]
-    return f"{frame.f_code.co_filename}:{frame.f_lineno}"
+    def failure(self) -> BaseException | None:
+        """Unlike `exception`, it does not count as awaiting it."""
+        error = super().exception() if self.done() and not self.cancelled() else None
+        return None if isinstance(error, Suspended) else error
 
 
 class Routine:
     """Runs `body` in a task. The tasks that it creates belong to it too."""
 
     def __init__(self, flow: FlowBase, real: WrappedLoop, body: Callable[[], object], is_function: bool) -> None:
-        _flow_python311.install()
+        self._infers = flow._infers
+        if self._infers:
+            _inference.order_python311()
+        self._job = flow.id
         self.is_ordered = flow._ordered
         self._commands = flow._commands
         self._real = real
@@ -93,6 +80,9 @@ class Routine:
         self._timers = Timers(self._loop, real, self._commands)
         self._scope = Scope(self, self._loop)
         self._tasks: list[Branch] = []
+        self._woken: dict[Branch, None] = {}  # since the last report of branches
+        self._failed: list[Branch] = []  # that were reported
+        self.threads: set[asyncio.Future[Any]] = set()  # that its tasks wait for
         self._waiters: dict[asyncio.Future[None], tuple[Outcome, ...]] = {}
         self._names: dict[tuple[int, int, str], int] = {}  # of the commands of unordered tasks
         self._salt = zlib.crc32(flow.id.encode()) << 20
@@ -123,6 +113,7 @@ class Routine:
             # The tasks that it has just cancelled would come too late to say so.
             for outcome in [one for waiter, some in self._waiters.items() if waiter.cancelled() for one in some]:
                 self._commands.set_withdrawn(outcome, True, _native.JOBS_CHANGE_ABANDON)
+            self.report_branches()
             self._commands.settle(self.outcome, value, error)
             self._commands.end(error)
         self.end_solo()
@@ -143,6 +134,7 @@ class Routine:
                 self._timers.catch_up()
         if type(task := getattr(callback, "__self__", None)) is Branch:
             task.strayed = 0 if is_foreign else None
+            self._woken[task] = None
         if not self._busy:
             self._busy, self._watched = True, 1
             self._timing = _native.JOBS_TIMING_RACE if self._commands.open else _native.JOBS_TIMING_STRAY
@@ -154,9 +146,10 @@ class Routine:
         task = Branch(coroutine, len(self._tasks), self._salt, loop=self._loop, **options)
         if self._tasks:
             task.unordered = getattr(asyncio.current_task(self._loop), "unordered", None)
-            if type(coroutine) is types.CoroutineType and _is_started_by_address():
+            if self._infers and type(coroutine) is types.CoroutineType and _inference.is_started_by_address():
                 task.unordered = self._turns, task.number
         self._tasks.append(task)
+        self._woken[task] = None
         return task
 
     def add_timer(self, when: float, callback: Callable[..., object], args: tuple[Any, ...], context: Context) -> Timer:
@@ -170,7 +163,7 @@ class Routine:
     # ---- turns ----
 
     def _watch(self) -> None:
-        if self._watched and self._scheduled and self._watched < _ITERATIONS_MAX:
+        if self._watched and self._watched < _ITERATIONS_MAX and self._can_go_on():
             self._scheduled = False
             self._watched += 1
             self._real.call_soon(self._watch)
@@ -180,13 +173,29 @@ class Routine:
     async def until_blocked(self) -> None:
         self._busy, self._watched = True, 0
         for _ in range(_ITERATIONS_MAX):
-            if not self._scheduled:
+            if not self._can_go_on():
                 break
             self._scheduled = False
             await _next_iteration()
         self._on_blocked()
 
+    def _can_go_on(self) -> bool:
+        return self._scheduled or bool(self._commands.conditions and self._context.run(self._commands.meet_condition))
+
+    def report_branches(self) -> None:
+        """Tells the engine which tasks have failed without being awaited."""
+        for task in self._failed:
+            if task.is_observed:
+                self._commands.report_branch(task.number, None)
+        self._failed = [task for task in self._failed if not task.is_observed]
+        for task in self._woken:
+            if not task.is_observed and (error := task.failure()) is not None:
+                self._commands.report_branch(task.number, error)
+                self._failed.append(task)
+        self._woken = {task: None for task in self._woken if task is asyncio.current_task(self._loop)}
+
     def _on_blocked(self) -> None:
+        self.report_branches()
         self._busy, self._scheduled, self._watched = False, False, 0
         is_durable = self.is_ordered and not self._commands.fenced
         self._timers.on_blocked(self._issue_timer if is_durable else None, self._sleeps_are_durable)
@@ -273,7 +282,11 @@ class Routine:
         self._watched = 0
         self._timers.close()
         alive = [task for task in self._tasks if not task.done()]
+        for task in alive:
+            task.add_done_callback(self._log_failure, context=Context())
         if self.outcome.order:
+            for task in self._failed:
+                self._log_failure(task)
             for waiter in self._waiters:
                 waiter.cancel()
         elif len(alive) == 1 and self._waiters and not is_cancelled:
@@ -281,11 +294,16 @@ class Routine:
                 if not waiter.done():
                     waiter.set_exception(Suspended())
         else:
-            for place in filter(None, map(_foreign_wait, alive)):
+            places = map(_inference.foreign_wait, alive) if self._infers else ("a thread" for _ in self.threads)
+            for place in filter(None, places):
                 self._commands.report_stray(place)
                 break
             for task in alive:
                 task.cancel()
+
+    def _log_failure(self, task: Branch) -> None:
+        if (error := task.failure()) is not None and not task.is_observed and self.outcome.order:
+            _log.error("a branch of job %s failed, and nothing awaited it", self._job, exc_info=error)
 
     async def until_unwound(self) -> None:
         if self._tasks and not self._tasks[0].done():

@@ -174,6 +174,8 @@ class Threads:
             self._commands.settle(branch, value, error)
             if error is not None:
                 self._failed.append(branch)
+                if not branch.is_observed:
+                    self._commands.report_branch(branch.number, error)
         self._blocked.release()
 
     def _unwind_branches(self) -> None:
@@ -229,6 +231,8 @@ class Threads:
             while self._ready:
                 self._resume(self._ready.popleft())
             return None
+        if self._commands.meet_condition():
+            return None
         for action in _run.run(self._commands.turn):
             with self._changed:
                 if action[0] < _native.JOBS_ACTION_KIND_RUN:
@@ -266,7 +270,7 @@ class Threads:
                 self._unwind_branches()
                 if action is None or action[0] != _native.JOBS_ACTION_KIND_COMPENSATE:
                     break
-                self._commands.begin_compensation()
+                self._flow._begin_compensation()
                 outcome = self.run(partial(copy_context().run, self._compensate, action))
         finally:
             self._close()

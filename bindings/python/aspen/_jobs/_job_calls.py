@@ -123,6 +123,11 @@ class JobBase(Party):
             call = _api.jobs_result(self._node, self.id, timeout=timeout)
         return call.then(lambda value: read(value.data, value.json))
 
+    def _request(self, name: str, value: object, timeout: Duration | None, returns: Any) -> Call[Any]:
+        read = reply_reader(returns)
+        call = _api.jobs_send_request(self._node, self.id, name, *encode(value, "request's value"), timeout=timeout)
+        return call.then(lambda answer: read(answer.data, answer.json))
+
     def _get(self, name: str, default: object, returns: Any, timeout: Duration | None) -> Call[Any]:
         read = reply_reader(returns)
         if name == "":

@@ -66,6 +66,13 @@ class Job(JobBase):
         """
         run(_api.jobs_signal(self._node, self.id, name, *encode(value, "signal's value"), timeout=timeout))
 
+    def request(self, name: str, value: object = None, *, timeout: Duration | None = None, returns: Any = Any) -> Any:
+        """Sends a signal, and waits for the result of its `flow.on` handler, by default without a time limit.
+
+        Errors: RemoteError if the handler refuses it, Cancelled if the job ends first, and those of `signal`.
+        """
+        return run(self._request(name, value, timeout, returns))
+
     def link(self, other: Party | str, *, trap: bool = False, timeout: Duration | None = None) -> None:
         """When this job or `other`, a job or a daemon, exits abnormally, so does the other. A job is then cancelled.
 

@@ -73,6 +73,7 @@ class Board {
 
   // In flows.cc.
   Result<Outcome> run(const Signal& signal);
+  Result<Outcome> run(const Ask& ask);  // in answers.cc
   Result<Outcome> run(const Receive& receive);
   Result<Outcome> run(const Spawn& spawn);
 
@@ -280,6 +281,8 @@ class Board {
   Result<> apply(JobRow& job, const Publish& publish, Entry& entry);
   Result<> apply(JobRow& job, const CloseSignals& close, Entry& entry);
   Result<> apply(JobRow& job, const RejoinChild& rejoin, Entry& entry);  // in flows.cc
+  Result<> apply(JobRow& job, const Answer& answer, Entry& entry);       // in answers.cc
+  Result<> erase_old_answers(JobRow& job);                               // likewise
   // The attempts that a lost worker or a failing compensation has at least.
   Result<uint32_t> step_tries(const JobRow& job);
   // Returns whether the run pauses instead of compensating.

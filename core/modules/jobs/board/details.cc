@@ -62,6 +62,7 @@ Result<> Board::erase_details(const JobRow& job) {
   if (ends_runs()) rows.push_back(retried_key(kind_, job.id));
   if (asks_for_rights(job.policy) || knows_descendants())
     rows.push_back(key(Table::rights, sortable(job.id)));
+  if (job.workflow && knows_descendants()) rows.push_back(key(Table::failed_branch, sortable(job.id)));
   for (uint32_t attempt = 1; attempt <= std::min(job.attempt, kFailuresMax); ++attempt)
     rows.push_back(failure_key(kind_, job.id, attempt));
   for (const Bytes& row : rows) {

@@ -31,6 +31,7 @@ inline constexpr std::string_view kVersionMark =
 inline constexpr std::string_view kOpenMark = "\topen ";
 
 inline constexpr DurationNs kPauseAfterLoss = 60 * kSecond;
+inline constexpr DurationNs kAnswerTime = 600 * kSecond;  // for its sender to read it
 
 // How the error of a paused run begins. From cluster version 6 on, a reason that begins with kRaisedMark
 // follows kPausedMark alone.
@@ -64,6 +65,13 @@ inline Bytes log_prefix(uint64_t id) {
 }
 inline Bytes queue_prefix(uint64_t id) {
   return sortable(id) + 'q';  // a number, the mailbox: Mail that came after the RunRow was made
+}
+// Empty, while that mail is a request without an answer. It is read with the mail.
+inline Bytes request_key(uint64_t id, uint64_t number) {
+  return queue_prefix(id) + sortable(number);
+}
+inline Bytes answer_prefix(uint64_t id) {
+  return sortable(id) + 'e';  // a request's number: Mail
 }
 inline Bytes run_key(uint64_t id) {
   return sortable(id) + 'r';  // RunRow

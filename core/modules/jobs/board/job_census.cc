@@ -21,9 +21,9 @@ void count_flow_row(kv::DamagedRows& rows, JobParts& parts, const Bytes& rest, c
   if (rest == sortable(id)) parts.flow = decode_row<FlowRow>(rows, value);
   if (rest == run_key(id)) parts.stated_writes = decode_row<RunRow>(rows, value).writes;
   if (rest.starts_with(child_prefix(id))) ++parts.children;
-  if (is_mail) ++parts.mails;
+  if (is_mail && rest.size() > request_key(id, 0).size()) ++parts.mails;
   if (is_write) ++parts.writes;
-  if (is_mail || is_write || rest.starts_with(value_prefix(id)))
+  if (is_mail || is_write || rest.starts_with(value_prefix(id)) || rest.starts_with(answer_prefix(id)))
     parts.extra_bytes += kExtraRowBytes + value.size();
 }
 

@@ -16,9 +16,9 @@
 namespace aspen::coord::board {
 namespace {
 
-constexpr Table kDerivedTables[] = {Table::age,      Table::blob,    Table::cut,
-                                    Table::put_off,  Table::dedup,   Table::ready,
-                                    Table::diverged, Table::revoked, Table::active};
+constexpr Table kDerivedTables[] = {Table::age,    Table::blob,         Table::cut,      Table::put_off,
+                                    Table::dedup,  Table::ready,        Table::diverged, Table::revoked,
+                                    Table::active, Table::failed_branch};
 
 // Its timer then tells its dependents and its children.
 void fail_job(const kv::DamagedRows& rows, JobRow& job, std::string_view what) {

@@ -101,7 +101,7 @@ void Weight::add(const Change& change) {
   } else if (const auto* signal = std::get_if<SendSignal>(&*change.effect)) {
     rows += 2 * kOperationRows;
     bytes += signal->value.data.size();
-  } else if (std::holds_alternative<CancelChild>(*change.effect)) {
+  } else if (change.has<CancelChild>() || change.has<Answer>()) {
     rows += 2 * kOperationRows;
   } else if (const auto* rejoin = std::get_if<RejoinChild>(&*change.effect)) {
     rows += kSpawnRows;
@@ -143,6 +143,9 @@ bool Weight::add(const Operation& operation) {
   } else if (const auto* signal = std::get_if<Signal>(&operation)) {
     rows += kOperationRows;
     bytes += signal->data.size();
+  } else if (const auto* ask = std::get_if<Ask>(&operation)) {
+    rows += 2 * kOperationRows;
+    bytes += ask->signal.data.size();
   } else if (std::holds_alternative<Receive>(operation)) {
     bytes += kInlineResultBytesMax;
   } else if (const auto* spawn = std::get_if<Spawn>(&operation)) {
@@ -161,7 +164,8 @@ bool is_producer(const Operation& operation) {
     return std::ranges::any_of(advance->changes, &Change::has_answer);
   }
   if (std::holds_alternative<Signal>(operation) || std::holds_alternative<Spawn>(operation)) return true;
-  return std::holds_alternative<Submit>(operation) || schedule_in(operation) != nullptr;
+  return std::holds_alternative<Submit>(operation) || std::holds_alternative<Ask>(operation) ||
+         schedule_in(operation) != nullptr;
 }
 
 bool needs_author(const Operation& operation) {
@@ -175,7 +179,7 @@ bool needs_author(const Operation& operation) {
 bool is_recent(const Operation& operation) {
   if (std::holds_alternative<Advance>(operation) || std::holds_alternative<Accuse>(operation)) return true;
   if (std::holds_alternative<Signal>(operation) || std::holds_alternative<Receive>(operation) ||
-      std::holds_alternative<Spawn>(operation))
+      std::holds_alternative<Spawn>(operation) || std::holds_alternative<Ask>(operation))
     return true;
   if (const auto* submit = std::get_if<Submit>(&operation)) return submit->headers.has_value();
   return std::holds_alternative<Retry>(operation) || std::holds_alternative<Pause>(operation) ||

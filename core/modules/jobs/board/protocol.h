@@ -309,6 +309,15 @@ struct Signal {
   }
 };
 
+// Sends a request: a signal whose sender waits for an Answer. The outcome's `first_id` is its number.
+struct Ask {
+  static constexpr uint64_t kKind = 83;
+  Signal signal = {};
+
+  static uint32_t version_needed() { return kv::kClusterVersionDescendants; }
+  static void fields(auto& self, auto& field) { Signal::fields(self.signal, field); }
+};
+
 // Records the first mail, or the wait's timeout, as the step `key`. If the step is recorded, its value is the
 // payload of the outcome's one delivery.
 struct Receive {
@@ -369,7 +378,7 @@ using Suspension = std::variant<Awaiting, Diverged, Continued, Parked>;
 
 using Operation = std::variant<Submit, Take, Withdraw, Report, Record, Finish, Cancel, SetSchedule,
                                RemoveSchedule, Retry, Pause, Purge, Signal, Receive, Spawn, Advance, Accuse,
-                               Configure, SetSerialSchedule, Terminate, Stop, SetScheduleWithRights>;
+                               Configure, SetSerialSchedule, Terminate, Stop, SetScheduleWithRights, Ask>;
 
 struct Batch {
   static constexpr uint64_t kKind = 10;

@@ -12,6 +12,7 @@ namespace aspen::coord::board {
 
 enum class Table : char {
   handler = 'A',          // token of a revoked attempt whose handler has not returned: the job's id
+  failed_branch = 'B',    // id of a workflow with a failed branch that nothing has awaited: empty
   holds = 'H',            // id: HoldsRow
   schedule_rights = 'S',  // name of a schedule: RightsRow
   age = 'a',              // when its retention began, id: empty

@@ -56,6 +56,9 @@ inline constexpr std::string_view kFatalKey = "\tfatal";       // as `fatal`, fo
 inline constexpr std::string_view kTriesKey = "\ttries";
 // From now on, the run pauses instead of compensating when lost workers have used its attempts.
 inline constexpr std::string_view kPausesKey = "\tpauses";
+// `status` branches have failed, and nothing has awaited them.
+inline constexpr std::string_view kBranchesKey = "\tbranches";
+inline constexpr std::string_view kAnswerKey = "\tanswer";  // it has an Answer to the request `turn`
 
 // Changes the number of compensations that are due if the run fails.
 enum class Debt : uint8_t { none = 0, add = 1, remove = 2 };
@@ -64,7 +67,7 @@ struct Entry {
   EntryKind kind = EntryKind::step;
   std::string key = {};
   std::string scope = {};  // the key of the command whose compensation it belongs to; empty: the function
-  uint32_t turn = 0;       // of a command: the events of its scope before it was issued
+  uint32_t turn = 0;       // of a command: the events of its scope before it; of an event: its request, or 0
   uint32_t branch = 0;     // of a stray command: 1 more than the number of its task
   DurationNs delay = 0;    // from the write to the deadline
   WallNs time = 0;         // of an event that occurred before the write
@@ -184,8 +187,15 @@ struct RejoinChild {
   }
 };
 
+// Moves the entry's value, or its `text` as a refusal, to the answer of the request `turn`.
+struct Answer {
+  static constexpr uint64_t kKind = 86;
+
+  static void fields(auto& /*self*/, auto& /*field*/) {}
+};
+
 using Effect = std::variant<StartChild, SendSignal, CancelChild, TakeMail, OpenCall, CloseCall, Publish,
-                            CloseSignals, RejoinChild>;
+                            CloseSignals, RejoinChild, Answer>;
 
 // The kind of the other job that it changes, or null.
 const std::string* kind_named(const Effect& effect);
@@ -237,7 +247,9 @@ struct Advance {
   std::vector<Wait> waits = {};
 
   uint32_t version_needed() const {
-    if (std::ranges::any_of(changes, &Change::child_rights)) return kv::kClusterVersionDescendants;
+    if (std::ranges::any_of(changes, &Change::child_rights) ||
+        std::ranges::any_of(changes, &Change::has<Answer>))
+      return kv::kClusterVersionDescendants;
     const auto is_new = [](const Change& one) { return one.has<CloseSignals>() || one.has<RejoinChild>(); };
     return std::ranges::any_of(changes, is_new) ? kv::kClusterVersionRunEndings : 0;
   }

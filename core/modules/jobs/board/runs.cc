@@ -108,6 +108,10 @@ Result<> Board::append(JobRow& job, RunRow& run, const Advance& advance, Entries
       ASPEN_CHECK(object_.put(key(Table::flow, tries_key(job.id)), sortable(entry.status)));
     if (entry.kind == EntryKind::note && entry.key == kPausesKey && ends_runs())
       ASPEN_CHECK(object_.put(key(Table::flow, pauses_key(job.id)), {}));
+    if (entry.kind == EntryKind::note && entry.key == kBranchesKey && knows_descendants()) {
+      const Bytes mark = key(Table::failed_branch, sortable(job.id));
+      ASPEN_CHECK(entry.status > 0 ? object_.put(mark, {}) : object_.erase(mark));
+    }
     if (entry.debt == Debt::add) ++job.uncompensated;
     if (entry.debt == Debt::remove && job.uncompensated > 0) --job.uncompensated;
     run.undone = run.undone || entry.kind == EntryKind::undone;

@@ -7,6 +7,7 @@
 #include "core/base/utf8.h"
 #include "core/module/access.h"
 #include "core/modules/jobs/board/flow_rows.h"
+#include "core/modules/jobs/limits.h"
 #include "core/modules/jobs/policy.h"
 
 namespace aspen::jobs {
@@ -203,6 +204,11 @@ std::string stray_problem(std::string_view what) {
       "{} after waiting for something that is not the flow's, beside another branch; move that wait into a "
       "step",
       what);
+}
+
+std::string branch_failure(std::string_view error) {
+  return fmt::format("a branch has failed, and nothing has awaited it: {}",
+                     board::cut_text(error, kPauseErrorBytesMax));
 }
 
 std::string digest_of(const Value& value) {

@@ -21,9 +21,20 @@ enum class CommandKind : uint8_t {
   set = 12,
   continue_as_new = 13,
   close_signals = 14,
+  handle = 15,     // Run::issue makes it a `wait`
+  condition = 16,  // and this a `sleep`
 };
 enum class Timing : uint8_t { turn = 0, stray = 1, race = 2 };
-enum class Change : uint8_t { withdraw = 1, resume = 2, cancel = 3, refuse = 4, abandon = 5, pause = 6 };
+enum class Change : uint8_t {
+  withdraw = 1,
+  resume = 2,
+  cancel = 3,
+  refuse = 4,
+  abandon = 5,
+  pause = 6,
+  fail_branch = 7,
+  await_branch = 8
+};
 enum class TryEnd : uint8_t { returned = 0, failed = 1, rejected = 2 };
 enum class ActionKind : uint8_t {
   value = 1,
@@ -65,6 +76,8 @@ struct Command {
   std::optional<HookOptions> options = {};
   DurationNs cancel_grace = 0;      // of a step; 0: a cancel waits for it
   bool has_default_policy = false;  // `options` come from the run's defaults
+  bool is_handled = false;          // of a wait
+  bool is_condition = false;        // of a sleep
 
   bool has_outcome() const {
     return kind != CommandKind::defer && kind != CommandKind::set && kind != CommandKind::continue_as_new;
@@ -135,6 +148,7 @@ struct RunIdentity {
 // Why a run pauses, with the remedy.
 std::string changed_code(std::string_view problem);
 std::string stray_problem(std::string_view what);
+std::string branch_failure(std::string_view error);
 
 // Equal for JSON documents with equal values, whichever language wrote them.
 std::string digest_of(const Value& value);

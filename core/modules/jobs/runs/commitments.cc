@@ -36,6 +36,7 @@ Issued& Commitments::add(Command command) {
   const uint64_t number = command.number;
   Issued& one = issued_.try_emplace(number, Issued{std::move(command)}).first->second;
   one.ended = !one.command.has_outcome();
+  if (one.command.kind == CommandKind::close_signals) closes_waits_ = one.command.name.empty();
   update_open(one);
   return one;
 }
@@ -48,12 +49,12 @@ Issued* Commitments::find(uint64_t number) {
 void Commitments::update_open(const Issued& one) {
   const uint64_t number = one.command.number;
   std::set<uint64_t>& numbers = one.command.kind == CommandKind::deadline ? deadlines_ : open_;
-  if (one.is_open()) {
-    numbers.insert(number);
-  } else {
-    numbers.erase(number);
-    parts_.waits.close(number);
-  }
+  const bool has_changed = one.is_open() ? numbers.insert(number).second : numbers.erase(number) > 0;
+  if (!one.is_open()) parts_.waits.close(number);
+  if (!has_changed || one.command.kind != CommandKind::wait) return;
+  const size_t count = receivers_[one.command.name] += one.is_open() ? 1 : -1;
+  if (count > 1) shared_signals_.insert(one.command.name);
+  if (count == 1) shared_signals_.erase(one.command.name);
 }
 
 void Commitments::set_withdrawn(Issued& one, bool withdrawn) {
@@ -87,7 +88,9 @@ std::vector<board::Wait> Commitments::describe_waits(WallNs now) const {
     if (one.record == nullptr) continue;
     const Command& command = one.command;
     const WallNs until = one.record->armed ? one.record->deadline + (one.record->unwritten ? now : 0) : 0;
-    if (command.kind == CommandKind::sleep) {
+    if (command.is_condition) {
+      waits.push_back({"condition", "", command.duration < board::kDurationMax ? until : 0});
+    } else if (command.kind == CommandKind::sleep) {
       waits.push_back({"sleep", "", until});
     } else if (command.kind == CommandKind::wait) {
       waits.push_back({"signal", command.name, until});
@@ -190,7 +193,7 @@ void Commitments::activate(Issued& one) {
 }
 
 void Commitments::await_signal(Issued& one, WallNs deadline) {
-  const WallNs closed = parts_.log.closed_at();
+  const WallNs closed = closes_waits_ || one.command.is_handled ? parts_.log.closed_at() : 0;
   if (closed != 0 && (deadline == 0 || closed < deadline)) deadline = closed;
   parts_.waits.open(one.command.number, one.command.name, deadline);
 }
@@ -272,6 +275,12 @@ void Commitments::stop_by(Issued& one, TimeNs time) {
     return;
   stops_.erase({one.stop_at, one.command.number});
   stops_.emplace(one.stop_at = time, one.command.number);
+}
+
+void Commitments::spare(Issued& one) {
+  if (one.state != Issued::Try::running || one.cancelled || interrupted_) return;
+  stops_.erase({std::exchange(one.stop_at, kNever), one.command.number});
+  if (const DurationNs timeout = one.command.timeout(); timeout != 0) stop_by(one, one.began + timeout);
 }
 
 void Commitments::interrupt(TimeNs now) {
@@ -462,6 +471,7 @@ bool Commitments::end_wait(WallNs horizon) {
   } else {
     auto [take, mail] = parts_.waits.take(due->mailbox);
     Entry received = outcome_of(std::move(mail));
+    received.turn = parts_.waits.take_request(take.number);
     if (received.status != 0) received.debt = RunLog::debt_for(*one.record, false);
     append(one, std::move(received), std::move(take));
   }

@@ -28,7 +28,8 @@ struct Issued {
   Command command;
   std::string key = {};
   Record* record = nullptr;
-  uint32_t turn = 0;  // in which it was issued
+  uint32_t turn = 0;     // in which it was issued
+  uint32_t request = 0;  // that a wait has received, until it is answered
   bool withdrawn = false;
   bool cancelled = false;
   bool ended = false;  // the function has had its outcome, or will have none
@@ -73,6 +74,8 @@ class Commitments {
   const std::map<uint64_t, Issued>& all() const { return issued_; }
   // Whether a command other than a deadline is open.
   bool has_open() const { return !open_.empty(); }
+  // The names that several open waits have.
+  const std::set<std::string>& shared_signals() const { return shared_signals_; }
   // Whether a retry of the job has made a child or a call run again.
   bool has_rerun() const { return has_rerun_; }
   // Whether a timer or a signal can end an open command.
@@ -93,6 +96,8 @@ class Commitments {
   void set_ended(Issued& one, bool ended);
   // Ends its running try at that time, unless it has ended by then.
   void stop_by(Issued& one, TimeNs time);
+  // Leaves its running try only its own timeout, unless it or the job was cancelled.
+  void spare(Issued& one);
   // The job was cancelled: steps get their grace, and their failures no longer count.
   void interrupt(TimeNs now);
 
@@ -138,13 +143,16 @@ class Commitments {
   bool has_rerun_ = false;
   std::map<uint64_t, Issued> issued_;
   std::set<uint64_t> open_;
-  std::set<uint64_t> deadlines_;  // are open too
+  std::set<uint64_t> deadlines_;             // are open too
+  std::map<std::string, size_t> receivers_;  // how many open waits have each name
+  std::set<std::string> shared_signals_;
   std::set<uint64_t> queued_;
   size_t running_ = 0;
   std::set<std::pair<TimeNs, uint64_t>> stops_;
   std::map<std::string, std::set<uint64_t>> calls_;               // unanswered, by actor; the first is made
   std::map<uint64_t, std::pair<WallNs, std::string>> postponed_;  // calls: until when, and why
   std::vector<std::tuple<const Issued*, Entry, std::optional<board::Effect>>> held_;
+  bool closes_waits_ = true;  // closed signals end all waits, and not only those of handlers
   bool defers_calls_ = false;
   bool interrupted_ = false;
   uint64_t barrier_ = 0;

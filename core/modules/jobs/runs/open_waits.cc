@@ -14,7 +14,8 @@ void OpenWaits::list(const std::string& mailbox) {
     receivable_[mail_.at(mailbox).begin()->first] = mailbox;
 }
 
-void OpenWaits::add_mail(const std::string& mailbox, uint64_t number, board::Mail mail) {
+void OpenWaits::add_mail(const std::string& mailbox, uint64_t number, board::Mail mail, bool is_request) {
+  if (is_request) requests_.insert(number);
   unlist(mailbox);
   mail_[mailbox].try_emplace(number, std::move(mail));
   list(mailbox);

@@ -21,7 +21,11 @@ class OpenWaits {
   };
 
   // In any order.
-  void add_mail(const std::string& mailbox, uint64_t number, board::Mail mail);
+  void add_mail(const std::string& mailbox, uint64_t number, board::Mail mail, bool is_request = false);
+  // For board::Entry::turn; 0 unless that mail is a request.
+  uint32_t take_request(uint64_t number) {
+    return requests_.erase(number) > 0 ? static_cast<uint32_t>(number) : 0;
+  }
   bool has_mail(const std::string& mailbox) const { return mail_.contains(mailbox); }
   // These require has_mail().
   board::Mail& first_mail(const std::string& mailbox) { return mail_.at(mailbox).begin()->second; }
@@ -52,6 +56,7 @@ class OpenWaits {
   void list(const std::string& mailbox);
 
   std::map<std::string, std::map<uint64_t, board::Mail>> mail_;  // by mailbox and number
+  std::set<uint64_t> requests_;
   std::map<uint64_t, Wait> waits_;
   std::map<std::string, std::set<uint64_t>> receivers_;
   std::set<std::pair<WallNs, uint64_t>> deadlines_;

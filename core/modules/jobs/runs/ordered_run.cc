@@ -1,5 +1,7 @@
 #include "core/modules/jobs/runs/ordered_run.h"
 
+#include <ranges>
+
 #include "core/base/buggify.h"
 #include "core/base/conflict.h"
 #include "core/base/defaults_gen.h"
@@ -48,6 +50,13 @@ class OrderedRun final : public Run {
     turns_->commitments().complete(std::move(completion));
     turns_->release_outcomes(horizon_);
     write();
+    changed_.notify_all();
+  }
+
+  void reply(Completion completion, uint64_t cause) override {
+    const Result<> readable = check_readable("the result", completion.value.data, completion.value.json);
+    if (!readable) completion = {completion.command, 0, TryEnd::failed, {}, readable.error().message};
+    turns_->reply(std::move(completion), cause);
     changed_.notify_all();
   }
 
@@ -185,9 +194,30 @@ class OrderedRun final : public Run {
     return (all ? log_.require(log_.end()) : log_.require_results()) && !writing_ && !log_.wants_write();
   }
 
+  // False while it lets a sole member raise the cluster version, which the mark for `aspen doctor` needs.
+  bool notes_failed_branches() {
+    const std::map<uint64_t, std::string>& failed = turns_->failed_branches();
+    if (compensating_ || !turns_->is_live() || failed.size() == log_.failed_branches()) return true;
+    if (!std::exchange(asks_version_, true)) {
+      spawn("workflow version", [this](rt::Cx& cx) -> rt::Task<Result<>> {
+        std::ignore = co_await store().has_version(cx, kv::kClusterVersionDescendants);
+        knows_version_ = true;
+        co_return Result<>();
+      });
+    }
+    if (!knows_version_) return false;
+    for (const auto& [branch, error] : failed | std::views::take(kRunWarningsMax))
+      worker_.warn(receipt_.token, error);
+    log_.require(log_.append({{.kind = EntryKind::note,
+                               .key = std::string(board::kBranchesKey),
+                               .status = static_cast<uint32_t>(failed.size())}}));
+    return true;
+  }
+
   // Nothing is in progress, so the attempt may end.
   std::vector<Action> come_to_rest(TimeNs& wake_at) {
     const uint64_t token = receipt_.token;
+    if (!notes_failed_branches()) return {};
     if (turns_->is_halted()) {
       const bool starts_again = turns_->problem().empty() && !turns_->has_failed() && !revoked_ && !failure_;
       if (!is_written(starts_again)) return {};
@@ -338,7 +368,7 @@ class OrderedRun final : public Run {
       if (letter.mailbox.starts_with(' ')) log_.children.insert(letter.mailbox.substr(1));
       if (letter.number > last) continue;
       horizon_ = std::max(horizon_, letter.mail.time);
-      waits_.add_mail(letter.mailbox, letter.number, std::move(letter.mail));
+      waits_.add_mail(letter.mailbox, letter.number, std::move(letter.mail), letter.is_request);
     }
     seen_mail_ = last;
     last_mail_ = std::max(last_mail_, last);
@@ -529,6 +559,8 @@ class OrderedRun final : public Run {
   bool polls_again_ = false;
   bool writing_ = false;
   bool asks_time_ = false;
+  bool asks_version_ = false;
+  bool knows_version_ = false;
   bool reading_ = false;
   bool watching_ = false;
   bool fetching_ = false;

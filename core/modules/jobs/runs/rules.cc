@@ -27,7 +27,9 @@ RunRules RunRules::of(const WorkerOptions& options, Defaults release) {
                  .states_policy = options.step_policy.empty() ? has_terms : options.step_policy == "retry",
                  .cancel_grace = options.step_cancel_grace,
                  .stops_steps = has_policy,
-                 .keeps_failures_briefly = jobs::keeps_failures_briefly(release)};
+                 .keeps_failures_briefly = jobs::keeps_failures_briefly(release),
+                 .infers_races = value("", defaults::kRaces) == "inferred",
+                 .pauses_on_branches = value("", defaults::kFailedBranches) == "pause"};
   if (rules.states_policy || has_policy) rules.step_policy = options.steps();
   return rules;
 }

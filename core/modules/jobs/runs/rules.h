@@ -21,6 +21,8 @@ struct RunRules {
   DurationNs cancel_grace = 0;                  // likewise, for all steps
   bool stops_steps = false;                     // a cancel does, unless they have a compensation
   bool keeps_failures_briefly = false;          // of its children
+  bool infers_races = true;
+  bool pauses_on_branches = false;  // that have failed, and that nothing has awaited
 
   static RunRules of(const WorkerOptions& options, Defaults release);
   // Gives a step what it does not state.

@@ -36,6 +36,11 @@ void Run::spawn(const char* name, module::Ordered<> body) {
 void Run::issue(Command command) {
   if (auto options = configured_.extract(command.number)) command.options = std::move(options.mapped());
   if (const auto grace = graces_.extract(command.number)) command.cancel_grace = grace.mapped();
+  command.is_handled = command.kind == CommandKind::handle;
+  command.is_condition = command.kind == CommandKind::condition;
+  if (command.is_handled) command.kind = CommandKind::wait;
+  if (command.is_condition) command.kind = CommandKind::sleep;
+  if (command.is_condition && command.duration == 0) command.duration = board::kDurationMax;
   rules_.complete(command);
   blocked_ = false;
   changed_.notify_all();

@@ -33,6 +33,8 @@ class Run : public std::enable_shared_from_this<Run> {
   virtual void rename(std::string former, std::string name) = 0;
   virtual void change(uint64_t command, Change change, std::string reason) = 0;
   virtual void complete(Completion completion) = 0;
+  // Only ordered runs have handlers.
+  virtual void reply(Completion /*completion*/, uint64_t /*cause*/) {}
   void end(bool failed, uint64_t cause);
   module::Ordered<std::vector<Action>> turn();
 

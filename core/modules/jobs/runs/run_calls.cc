@@ -59,6 +59,12 @@ void Jobs::complete(uint64_t worker, uint64_t token, uint64_t command, uint32_t 
     run->complete({command, number, end, {std::move(data), json}, std::move(text)});
 }
 
+void Jobs::reply(uint64_t worker, uint64_t token, uint64_t command, TryEnd end, uint64_t cause, Bytes data,
+                 bool json, std::string text) {
+  if (const std::shared_ptr<Run> run = find_run(worker, token))
+    run->reply({command, 0, end, {std::move(data), json}, std::move(text)}, cause);
+}
+
 void Jobs::end(uint64_t worker, uint64_t token, bool failed, uint64_t cause) {
   if (const std::shared_ptr<Run> run = find_run(worker, token)) run->end(failed, cause);
 }

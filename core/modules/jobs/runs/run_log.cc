@@ -155,6 +155,8 @@ void RunLog::note_fact(const Entry& entry) {
   }
   if (entry.kind != EntryKind::note) return;
   if (entry.key == board::kPausesKey) has_noted_pauses_ = true;
+  if (entry.key == board::kAnswerKey) answered_.insert(entry.turn);
+  if (entry.key == board::kBranchesKey) failed_branches_ = entry.status;
   if (entry.key == board::kTriesKey) tries_ = entry.status;
   if (entry.key == board::kFatalKey) mark_fatal(scope(entry.scope).records[entry.text]);
 }

@@ -107,6 +107,9 @@ class RunLog {
   // The note kPausesKey will precede the first debt.
   void pause_after_losses() { pauses_ = true; }
   uint64_t note_tries(uint32_t tries);
+  bool has_answered(uint32_t request) const { return answered_.contains(request); }
+  // See board::kBranchesKey.
+  uint32_t failed_branches() const { return failed_branches_; }
   // When the job was last retried, and when its signals were closed; 0: never.
   WallNs retried_at() const { return retried_at_; }
   WallNs closed_at() const { return closed_at_; }
@@ -138,6 +141,8 @@ class RunLog {
   std::vector<Record*> fatal_;  // since the last retry
   bool reruns_ = false;
   uint32_t tries_ = 0;
+  std::set<uint32_t> answered_;
+  uint32_t failed_branches_ = 0;
   bool pauses_ = false;
   bool has_noted_pauses_ = false;
   WallNs retried_at_ = 0;

@@ -28,6 +28,8 @@ Result<> add_row(StoredRun& stored, BytesView key, BytesView row) {
   } else if (is(board::value_prefix(0))) {
     ASPEN_TRY(board::StepRow value, codec::decode<board::StepRow>(row, "published value"));
     stored.values[std::string(rest)] = std::move(value.value);
+  } else if (is(board::queue_prefix(0)) && rest.size() == kNumberBytes) {
+    stored.requests.insert(coord::from_sortable(rest));
   } else if ((is(board::queue_prefix(0)) || is(board::mail_prefix(0))) && rest.size() > kNumberBytes) {
     const bool is_queued = is(board::queue_prefix(0));
     const size_t name_size = rest.size() - kNumberBytes - 1;
@@ -43,7 +45,9 @@ rt::Task<Result<>> add_rows(rt::Cx& cx, module::SystemStore& store, board::JobRe
                             Bytes from, StoredRun& stored) {
   const Bytes part = prefix.substr(kNumberBytes);
   const auto add = [&](Bytes key, BytesView row) { return add_row(stored, part + key, row); };
-  co_return co_await scan_rows(cx, store, flow_key(job, prefix), add, std::move(from));
+  ASPEN_CO_CHECK(co_await scan_rows(cx, store, flow_key(job, prefix), add, std::move(from)));
+  for (Letter& letter : stored.letters) letter.is_request = stored.requests.contains(letter.number);
+  co_return Result<>();
 }
 
 }  // namespace

@@ -12,6 +12,7 @@ struct Letter {
   std::string mailbox;
   uint64_t number = 0;
   board::Mail mail = {};
+  bool is_request = false;
 };
 
 struct StoredRun {
@@ -19,6 +20,7 @@ struct StoredRun {
   std::optional<board::RunRow> run = {};
   std::vector<board::EntriesRow> log = {};
   std::vector<Letter> letters = {};
+  std::set<uint64_t> requests = {};     // the numbers of those that have no answer
   std::set<std::string> children = {};  // unfinished
   std::map<std::string, Value> values = {};
 };

@@ -12,6 +12,9 @@ void Turns::end(bool failed, uint64_t cause) {
   failed_ = failed;
   immediate_.clear();
   if (options_.reviews) return;
+  if (!failed && options_.rules.pauses_on_branches && !failed_branches_.empty() &&
+      !ASPEN_MUTANT("run-ignores-failed-branch"))
+    pause_for_error(failed_branches_.begin()->second);
   if (failed && problem_.empty()) cause_ = judge(cause);
   if (failed) commitments_.defer_calls();
   for (const auto& [number, issued] : commitments_.all()) {

@@ -10,6 +10,7 @@ std::vector<Action> Turns::next(TimeNs now, WallNs horizon) {
   std::vector<Action> actions = std::exchange(stops_, {});
   commitments_.expire(now, actions);
   awaits_until_ = kNever;
+  if (unhandled_ != nullptr) answer(*std::exchange(unhandled_, nullptr), {"null", true}, "");
   Verdict verdict;
   while (!halted_ && std::holds_alternative<std::monostate>(verdict)) {
     verdict = check_turn(now);
@@ -69,7 +70,15 @@ Turns::Verdict Turns::check_turn(TimeNs now) {
   }
   // A function that fails in the middle of a replay has no further effect.
   if (failed_ && !ahead_.empty()) halted_ = true;
+  if (!options_.rules.infers_races && !commitments_.shared_signals().empty() &&
+      !ASPEN_MUTANT("run-shares-signal")) {
+    diverge(
+        fmt::format("two waits for the signal {} are open, and either could take it; receive it with "
+                    "flow.on, or race waits with flow.select",
+                    *commitments_.shared_signals().begin()));
+  }
   if (halted_) return Blocked();
+  store_answers();
   healed_ = nullptr;
   while (is_missing()) ahead_.erase(ahead_.begin());
   for (Issued* one : std::exchange(fresh_, {})) {
@@ -128,7 +137,7 @@ Turns::Verdict Turns::resolve_missing(TimeNs now) {
     while (options_.reviews && !fresh_.empty() && ++skipped_ <= board::kStepsMax) {
       Issued& one = *fresh_.front();
       fresh_.pop_front();
-      if (!one.is_open() || one.command.kind == CommandKind::deadline) continue;
+      if (!one.is_open() || one.command.kind == CommandKind::deadline || one.command.is_handled) continue;
       commitments_.set_ended(one, true);
       return Action{.kind = ActionKind::skipped, .command = one.command.number};
     }
@@ -293,6 +302,8 @@ Action Turns::deliver(Issued& one, const Entry& event) {
                 .text = event.text,
                 .status = event.status,
                 .time_ms = std::max<WallNs>(event.time - log_.started(), 0) / kMillisecond};
+  if (one.command.kind == CommandKind::wait) action.number = one.request = event.turn;
+  if (one.request != 0 && !one.command.is_handled) unhandled_ = &one;
   const bool is_recorded_failure =
       one.command.kind == CommandKind::step && event.status == static_cast<uint32_t>(code::REMOTE_ERROR);
   if (event.status != 0) action.kind = is_recorded_failure ? ActionKind::step_error : ActionKind::error;

@@ -227,6 +227,12 @@ void Turns::check_previous_wait(const Issued& one) {
 void Turns::change(uint64_t number, Change change, const std::string& reason, TimeNs now) {
   if (change == Change::pause && !ended_ && !options_.reviews)
     return options_.rules.strict ? diverge(reason) : warn(reason);
+  if (change == Change::fail_branch || change == Change::await_branch) {
+    if (change == Change::await_branch) failed_branches_.erase(number);
+    if (change == Change::fail_branch && !ended_ && !options_.reviews)
+      failed_branches_[number] = branch_failure(reason);
+    return;
+  }
   Issued* one = commitments_.find(number);
   if (ended_ || one == nullptr || one->record == nullptr || change == Change::pause) return;
   const CommandKind kind = one->command.kind;
@@ -240,11 +246,14 @@ void Turns::change(uint64_t number, Change change, const std::string& reason, Ti
   if (change == Change::refuse && kind == CommandKind::wait && one->ended) {
     if (one->record->last_event >= stored_events_)
       warnings_.push_back(fmt::format("{} goes on, because it refuses a signal: {}", describe(*one), reason));
+    answer(*one, {}, reason.empty() ? "its value is refused" : reason);
     commitments_.set_ended(*one, false);
   } else if (one->ended || kind == CommandKind::version || change == Change::refuse) {
     return;
   } else if (kind == CommandKind::call) {
     one->cancelled = change != Change::resume;
+  } else if (change == Change::withdraw && kind == CommandKind::step && !options_.rules.infers_races) {
+    return;
   } else if (change == Change::withdraw || change == Change::abandon) {
     if (kind == CommandKind::deadline) late_deadlines_.push_back(one);
     interrupted_ = interrupted_ || kind == CommandKind::step;
@@ -252,6 +261,7 @@ void Turns::change(uint64_t number, Change change, const std::string& reason, Ti
       commitments_.stop_by(*one, now + kStepGrace);
     return commitments_.set_withdrawn(*one, true);
   } else if (change == Change::resume) {
+    if (!ASPEN_MUTANT("run-stops-awaited-step")) commitments_.spare(*one);
     commitments_.set_withdrawn(*one, false);
   } else if (kind == CommandKind::step || kind == CommandKind::child || kind == CommandKind::join) {
     one->cancelled = true;

@@ -47,6 +47,8 @@ class Turns {
   void issue(Command command, const Result<>& valid);
   void rename(std::string former, std::string name) { former_names_[std::move(name)] = std::move(former); }
   void change(uint64_t number, Change change, const std::string& reason, TimeNs now);
+  // A signal's handler has ended. `cause` is as for end().
+  void reply(Completion completion, uint64_t cause);
   void end(bool failed, uint64_t cause);
   // The log has a deadline or a child for this key.
   void on_written(const std::string& key);
@@ -84,6 +86,8 @@ class Turns {
   // returns.
   std::vector<const Issued*> last_polls() const;
   const std::optional<Value>& continuation() const { return continuation_; }
+  // The errors of the branches that nothing has awaited, by branch.
+  const std::map<uint64_t, std::string>& failed_branches() const { return failed_branches_; }
   // For the job's log.
   std::vector<std::string> take_warnings() { return std::exchange(warnings_, {}); }
 
@@ -109,6 +113,12 @@ class Turns {
   void check_previous_wait(const Issued& one);
   void diverge(std::string problem);
   void warn(std::string text);
+
+  // In answers.cc.
+  // An empty `refusal` is none. It does nothing unless the wait has a request.
+  void answer(Issued& one, Value value, std::string refusal);
+  void store_answers();
+  void pause_for_error(std::string_view error);
 
   // In turn_ending.cc.
   enum class Cause : uint8_t {
@@ -188,6 +198,9 @@ class Turns {
   std::vector<Issued*> late_deadlines_;  // that ended or were withdrawn since the last command
   const Issued* healed_ = nullptr;       // whose value this turn has had instead of its failure
   const Issued* raised_ = nullptr;       // whose unrecorded failure began this turn
+  Issued* unhandled_ = nullptr;          // a wait without a handler, whose signal began this turn
+  std::vector<Entry> answers_;           // not stored yet
+  std::map<uint64_t, std::string> failed_branches_;
   std::vector<Action> stops_;
   std::deque<Action> refusals_;  // of strays that have halted it
 

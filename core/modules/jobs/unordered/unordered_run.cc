@@ -9,6 +9,7 @@ namespace aspen::jobs {
 namespace {
 
 bool needs_order(const Command& command) {
+  if (command.is_handled || command.is_condition) return true;
   switch (command.kind) {
     case CommandKind::deadline:
     case CommandKind::call:
@@ -34,6 +35,7 @@ class UnorderedRun final : public Run {
 
   void change(uint64_t command, Change change, std::string reason) override {
     if (change == Change::pause) return worker_.warn(receipt_.token, reason);
+    if (change == Change::fail_branch) return worker_.warn(receipt_.token, branch_failure(reason));
     const auto found = commands_.find(command);
     if (found == commands_.end()) return;
     if (change == Change::refuse && found->second.kind == CommandKind::wait) {

@@ -15,7 +15,7 @@ from collections.abc import Awaitable, Callable
 from types import FunctionType
 from typing import Any
 
-from ._flow_loop import scope
+from .._flow_loop import scope
 
 _installing = threading.Lock()
 
