@@ -62,6 +62,7 @@ def jobs() -> Row:
     address: Row = {"active_id": "", "signal": "", "value": {"data": b"", "json": False}}
     heir: Row = submit | {"headers": [], "address": address, "rights": rights}
     confined: Row = {"entry": entry, "effect": Some(effects[0] | {"rights": rights})}
+    answer: Row = {"entry": entry | {"entry_kind": 25, "key": "\tanswer"}, "effect": Some({"message": 86})}
     scope: Row = {"path": "0123456789abcdef", "cause": "its scope has ended"}
     requests: dict[str, Row] = {
         "submit": batch(submit),
@@ -95,6 +96,10 @@ def jobs() -> Row:
         "schedule with rights": batch(schedule | {"message": 81, "is_serial": True, "rights": rights}),
         "child with rights": batch(
             {"message": 61, "receipt": receipt, "number": 0, "changes": [confined], "caveat": "", "waits": []}
+        ),
+        "ask": batch({"message": 83, "id": 1, "name": "add", "data": b"1", "json": True}),
+        "answer": batch(
+            {"message": 61, "receipt": receipt, "number": 0, "changes": [answer], "caveat": "", "waits": []}
         ),
         "own until a deadline": {"message": 82, "scope": scope, "time_left": second, "overdue": "it is late"},
     }

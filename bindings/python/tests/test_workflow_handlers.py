@@ -10,6 +10,17 @@ from flow_support import wait_parked, wait_paused
 from support import WAIT, wait_until
 
 
+@pytest.fixture
+def defaults():
+    return "0.5"
+
+
+@pytest.fixture
+def node(tmp_path, defaults):
+    with aspen.open(tmp_path, defaults=defaults) as opened:
+        yield opened
+
+
 def check(item):
     if item == "sold out":
         raise aspen.PermanentError("none is left")
@@ -48,7 +59,7 @@ async def async_cart(items, flow):
 
 @pytest.fixture(params=[cart, async_cart])
 def job(node, request):
-    with node.jobs.workflow("cart", request.param, 4, defaults="0.5"):
+    with node.jobs.workflow("cart", request.param, 4):
         yield node.jobs.submit("cart", [])
 
 
@@ -86,7 +97,7 @@ def test_no_signal_is_lost_at_the_end_or_at_a_new_run(node, function):
         job.signal("add", item)
         if item == "a":
             job.signal("again")
-    with node.jobs.workflow("cart", function, defaults="0.5"):
+    with node.jobs.workflow("cart", function):
         assert job.result(WAIT) == items
 
 
@@ -94,7 +105,7 @@ def test_a_condition_times_out_and_a_plain_wait_answers_a_request(node):
     def function(_, flow):
         return [flow.condition(lambda: False, 0.05), flow.condition(lambda: True, 0), flow.wait("n", returns=int)]
 
-    with node.jobs.workflow("flow", function, defaults="0.5"):
+    with node.jobs.workflow("flow", function):
         job = node.jobs.submit("flow")
         with pytest.raises(aspen.RemoteError, match="int"):
             job.request("n", "seven", timeout=WAIT)
@@ -106,7 +117,7 @@ def test_two_open_waits_for_one_name_pause_the_run(node):
     async def function(_, flow):
         await asyncio.gather(flow.wait("go"), flow.wait("go"))
 
-    with node.jobs.workflow("flow", function, defaults="0.5"):
+    with node.jobs.workflow("flow", function):
         assert "flow.on" in wait_paused(node.jobs.submit("flow"))
 
 
@@ -134,7 +145,7 @@ async def async_forgets(_, flow):
 @pytest.mark.parametrize("function", [forgets, async_forgets])
 @pytest.mark.parametrize(("defaults", "awaits"), [("0.4", False), ("0.5", False), ("0.5", True)])
 def test_a_failed_branch_is_reported_once(node, function, defaults, awaits):
-    with node.jobs.workflow("flow", function, defaults=defaults):
+    with node.jobs.workflow("flow", function):
         job = node.jobs.submit("flow")
         wait_parked(job, ("signal", "awaits"))
         wait_until(job.logs)
@@ -147,7 +158,7 @@ def test_a_failed_branch_is_reported_once(node, function, defaults, awaits):
 
 
 @pytest.mark.parametrize(("defaults", "pause"), [("0.4", 0), ("0.5", 5.5)])
-def test_a_step_that_has_lost_against_a_timer_can_be_awaited_again(node, defaults, pause):
+def test_a_step_that_has_lost_against_a_timer_can_be_awaited_again(node, pause):
     tries = []
 
     def function(_, flow):
@@ -156,7 +167,7 @@ def test_a_step_that_has_lost_against_a_timer_can_be_awaited_again(node, default
         flow.step("remind", time.sleep, pause)
         shipping.result()
 
-    with node.jobs.workflow("flow", function, defaults=defaults):
+    with node.jobs.workflow("flow", function):
         job = node.jobs.submit("flow")
         job.result(WAIT)
     assert len(tries) == 1

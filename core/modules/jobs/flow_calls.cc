@@ -25,33 +25,39 @@ rt::Task<Result<>> await_holder(rt::Cx& cx, module::SystemStore& store, board::J
   }
 }
 
-// Nothing wakes a wait for the answer when the job ends, so it looks at the job every kHolderRecheckTime.
+// Until the row is gone.
+rt::Task<Result<>> await_erasure(rt::Cx& cx, module::SystemStore& store, Bytes key) {
+  for (uint64_t revision = 0;;) {
+    ASPEN_CO_TRY(const kv::GetReply got, co_await store.wait(cx, key, revision));
+    if (!got.record) co_return Result<>();
+    revision = got.revision;
+  }
+}
+
+// The answer erases the request's mark. The job's end does not, so it looks at the job now and then.
 rt::Task<Result<board::Mail>> await_answer(rt::Cx& cx, module::SystemStore& store, board::JobRef job,
                                            uint64_t number) {
   const auto key = [&job](const Bytes& rest) { return board::row_key(job.kind, board::Table::flow, rest); };
+  const Bytes mark_key = key(board::request_key(job.id, number));
   const Bytes answer_key = key(board::answer_prefix(job.id) + coord::sortable(number));
-  kv::GetReply answer;
-  const auto wait = [&](rt::Cx& task) -> rt::Task<Result<>> {
-    while (!answer.record) {
-      ASPEN_CO_TRY(answer, co_await store.wait(task, answer_key, answer.revision));
-    }
-    co_return Result<>();
-  };
-  while (!answer.record) {
+  const Bytes job_key = board::row_key(job.kind, board::Table::job, coord::sortable(job.id));
+  for (bool has_ended = false;;) {
     const TimeNs recheck_at = cx.after(kHolderRecheckTime);
-    if (co_await module::within(cx, kHolderRecheckTime, wait)) break;
+    const auto wait = [&](rt::Cx& task) { return await_erasure(task, store, mark_key); };
+    Result<> erased;
+    if (!has_ended) erased = co_await module::within(cx, kHolderRecheckTime, wait);
+    if (erased) {
+      ASPEN_CO_TRY(const kv::GetReply answer, co_await store.get(cx, {answer_key}));
+      if (answer.record) co_return codec::decode<board::Mail>(answer.record->value, "answer");
+      if (has_ended) co_return fail(Code::CANCELLED, "the job has ended");
+      ASPEN_CO_TRY(const kv::GetReply mark, co_await store.get(cx, {mark_key}));
+      if (!mark.record) co_return fail(Code::NOT_FOUND, "the job or its answer is no longer kept");
+    }
     ASPEN_CO_CHECK(co_await cx.sleep_until(recheck_at));
-    const Bytes job_key = board::row_key(job.kind, board::Table::job, coord::sortable(job.id));
     ASPEN_CO_TRY(const kv::GetReply row, co_await store.get(cx, {job_key}));
-    ASPEN_CO_TRY(const kv::GetReply mark, co_await store.get(cx, {key(board::request_key(job.id, number))}));
-    ASPEN_CO_TRY(answer, co_await store.get(cx, {answer_key}));
-    if (answer.record) break;
-    if (!row.record || !mark.record)
-      co_return fail(Code::NOT_FOUND, "the job or its answer is no longer kept");
-    ASPEN_CO_TRY(const board::JobRow state, codec::decode<board::JobRow>(row.record->value, "job"));
-    if (state.ended()) co_return fail(Code::CANCELLED, "the job has ended");
+    const auto state = codec::decode<board::JobRow>(row.record.value_or(kv::Record()).value, "job");
+    has_ended = !state || state->ended();
   }
-  co_return codec::decode<board::Mail>(answer.record->value, "answer");
 }
 
 }  // namespace

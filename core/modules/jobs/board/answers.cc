@@ -33,7 +33,7 @@ Result<> Board::apply(JobRow& job, const Answer& /*answer*/, Entry& entry) {
   ASPEN_CHECK(object_.erase(mark));
   const Bytes row = key(Table::flow, answer_prefix(job.id) + sortable(number));
   job.extra_bytes += answer.size();
-  object_.signal(row);
+  object_.signal(mark);
   return object_.put(row, answer);
 }
 

@@ -1,7 +1,7 @@
 #include <gmock/gmock.h>
 
 #include "core/module/scope_work.h"
-#include "core/modules/jobs/board/rows.h"
+#include "core/modules/jobs/board/flow_rows.h"
 #include "core/node/test_machine.h"
 
 namespace aspen::coord::board {
@@ -100,6 +100,25 @@ TEST(Heirs, ACompensationsChildHasTheLimitButOutlastsTheRevocation) {
     EXPECT_EQ(given.rights, *heir.rights);
     EXPECT_EQ(given.submitter.tickets.empty(), id == 2);
   }
+}
+
+TEST(Answers, AnOldOneYieldsToANewOneAndTheJobsSizeFollows) {
+  Family family;
+  family.one(Submit{{""}});
+  const Receipt run = family.take();
+  const auto count = [&family](const Bytes& rest) {
+    const Bytes prefix = row_key("k", Table::flow, rest);
+    return family.machine->range({prefix, prefix_end(prefix)}, kv::Keyspace::system)->entries.size();
+  };
+  for (uint32_t number = 1; number <= 3; ++number) {
+    EXPECT_EQ(family.one(Ask{{1, "add"}}).first_id, number);
+    const Change answer{{.kind = EntryKind::note, .turn = number, .value = {Bytes(10'000, 'r')}}, Answer()};
+    EXPECT_FALSE(family.one(Advance{run, number - 1, {answer, answer}}).refusal);
+    EXPECT_EQ(count(request_key(1, number)), 1U);  // only the mail
+    if (number == 2) family.advance(kAnswerTime);
+  }
+  EXPECT_EQ(count(answer_prefix(1)), 1U);
+  EXPECT_LT(family.job(1).extra_bytes, 15'000U);
 }
 
 TEST(Owners, ALeapOfTheClockEndsNoWaitForInnerWork) {
