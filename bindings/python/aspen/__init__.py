@@ -123,6 +123,7 @@ if TYPE_CHECKING:
     from ._actors._actor_class import actor
     from ._actors._actor_context import ActorContext, current_actor
     from ._actors._actors import ActorRegistration, Actors
+    from ._actors._transient import transient
     from ._daemons._daemon_event import DaemonEvent
     from ._daemons._daemon_host import Daemon
     from ._daemons._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, QuarantinedEvent, SpawnOptions
@@ -325,6 +326,7 @@ __all__ = [
     "Secrets",
     "actor",
     "current_actor",
+    "transient",
     "Daemon",
     "DaemonEvent",
     "DaemonExit",

@@ -68,6 +68,7 @@ EXPORTS = {
     "aspen._actors._actor_class": ["actor"],
     "aspen._actors._actor_context": ["ActorContext", "current_actor"],
     "aspen._actors._actors": ["ActorRegistration", "Actors"],
+    "aspen._actors._transient": ["transient"],
     "aspen._daemons._daemon_event": ["DaemonEvent"],
     "aspen._daemons._daemon_host": ["Daemon"],
     "aspen._daemons._daemons": [

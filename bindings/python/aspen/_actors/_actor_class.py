@@ -8,19 +8,15 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple, TypeVar
 
 from .._base._arguments import to_name
-from .._base._defaults import to_option
+from .._base._defaults import defaults_of, to_option
 from .._base._durations import Duration, to_nanoseconds
-from .._base._lazy import _state
 from .._coord._coord_calls import to_integer
 from .._payload._annotations import declares_containers, signature
 from .._payload._codec import decoder, parse
 from .._payload._encoder import to_json
 from .._payload._faults import DecodeError
 from .._payload._handlers import _resolve, annotation_error, return_type
-from ._attributes import layout_of
 from ._names import Names
-from ._state_record import RecordFormat
-from ._state_rules import StateRules
 
 C = TypeVar("C", bound=type)
 
@@ -52,7 +48,9 @@ def actor(
 ) -> Callable[[C], C]:
     """Declares a class as a kind of actor. Its public methods, plain or async, can be called from any node.
 
-    A new actor is `Class()`. The state is the JSON of a dataclass or a pydantic model, or else of the attributes.
+    A new actor is `Class()`. The state is its declared fields, except those of `aspen.transient`. Those are
+    rebuilt by `on_load(self)`, which runs whenever an object is made or loaded.
+
     After raising `version`, define a static `upgrade(state, version)`, which returns an older state in today's form.
     For another format than JSON, define `snapshot(self) -> bytes` and `restore(self, state, version)`.
 
@@ -61,9 +59,9 @@ def actor(
 
     In partitions, `stray_calls` is "route", "same_kind" or "stay": which told calls go to their receiver's partition.
 
-    `lossy_values` is "warn" or "refuse", for a state that would not load again as it was. `actor_state` is "fields",
-    or "attributes" to store also private and class-level ones, or "stored" if besides no hook may replace a stored
-    value. The host's `defaults` decide those that are not given.
+    `actor_state` is "declared" for these rules, as with the 0.5 defaults. docs/reference/actors.md describes the older
+    "fields", "attributes" and "stored". With those, `lossy_values` is "warn" or "refuse", for a state that would not
+    load again as it was. The host's `defaults` decide the options that are not given.
     """
     if isinstance(kind, type):
         raise TypeError('aspen.actor takes a kind: write @aspen.actor("KIND")')
@@ -91,6 +89,10 @@ def actor(
 
 def kind_of(actor: type | str) -> str:
     return to_name(actor, "kind") if isinstance(actor, str) else _declaration(actor).kind
+
+
+def has_declared_state(cls: type, release: str) -> bool:
+    return (_declaration(cls).actor_state or defaults_of(release).actor_state) == "declared"
 
 
 def _declaration(cls: object) -> Declaration:
@@ -163,12 +165,12 @@ class Method:
 
 
 class ActorClass:
-    def __init__(self, cls: type) -> None:
+    def __init__(self, cls: type, has_load_hook: bool) -> None:
         self.declared = _declaration(cls)
         self.kind, self.version = self.declared.kind, self.declared.version
         self._cls: Any = cls
-        self._has_format = hasattr(cls, "snapshot") and hasattr(cls, "restore")
-        hooks = ("snapshot", "restore") if self._has_format else ()
+        self.has_format = hasattr(cls, "snapshot") and hasattr(cls, "restore")
+        hooks = ["snapshot", "restore"] * self.has_format + ["on_load"] * has_load_hook
         members: dict[str, object] = {}
         for base in reversed(cls.__mro__):
             if base.__module__.partition(".")[0] != "pydantic":
@@ -188,15 +190,6 @@ class ActorClass:
             raise AttributeError(f"{self.kind!r} has no method {name!r}; it has {', '.join(self.methods) or 'none'}")
         return self.methods[name]
 
-    def state_format(self, release: str) -> _state.StateFormat:
-        """Errors: TypeError, for a class whose state cannot be stored."""
-        rules = StateRules(self.kind, release, self.declared.lossy_values, self.declared.actor_state)
-        json_format = RecordFormat if layout_of(self._cls).is_record else _state.AttributeFormat
-        try:
-            return (_state.StateFormat if self._has_format else json_format)(self._cls, self.version, rules)
-        except (NameError, TypeError) as error:
-            raise annotation_error(f"the state of {self._cls.__name__}", error) from None
-
     def check_constructor(self) -> None:
         try:
             signature(self._cls).bind()
@@ -205,6 +198,6 @@ class ActorClass:
 
 
 @functools.lru_cache(1024)
-def actor_class(cls: type) -> ActorClass:
+def actor_class(cls: type, has_load_hook: bool = False) -> ActorClass:
     """Reads the annotations at the first use, when the names in them exist."""
-    return ActorClass(cls)
+    return ActorClass(cls, has_load_hook)

@@ -7,7 +7,7 @@ import os
 import threading
 from contextvars import Context, copy_context
 from functools import partial
-from typing import NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 from .. import _native
 from .._base import _origin
@@ -17,22 +17,30 @@ from .._base._dispatcher import Dispatcher, Loop, describe
 from .._base._durations import Duration, to_nanoseconds
 from .._base._failure import FailureLog
 from .._base._intake import Intake
-from .._base._lazy import asyncio
+from .._base._lazy import _legacy_formats, asyncio
 from .._base._lifetime import NodeBase
 from .._base._notebook import replacing
 from .._base._pool import Pool
 from .._payload._encoder import to_json
+from .._payload._handlers import annotation_error
 from .._tracing import _deferred
 from .._tracing._interceptors import Operation
 from ..errors import AspenError
-from ._actor_class import ActorClass, actor_class
+from ._actor_class import ActorClass, actor_class, has_declared_state
 from ._actor_context import ActorContext, Effect, in_actor
-from ._state import StateFormat
+from ._state import DeclaredFormat, SnapshotFormat
 
 _THREADS_MAX = 1024
 _LINGER_SECONDS = 0.05  # that a worker without work waits for the next batch itself
 _STATE_BYTES_MAX: int = _native.limits()["ACTOR_STATE_BYTES"]
 _NOT_AWAITABLE = frozenset((type(None), bool, int, float, str, list, dict))
+
+
+class StateFormat(Protocol):
+    def load(self, state: bytes | None, version: int) -> Any:
+        """The result has the object as `instance`. The state of a new actor is None."""
+
+    def save(self, loaded: Any) -> bytes: ...
 
 
 class _Work(NamedTuple):
@@ -156,6 +164,16 @@ class Host(Dispatcher):
         return to_json(result, "result", method.returns_containers), self._state.save(loaded)
 
 
+def _state_format(cls: type, actor: ActorClass, release: str) -> StateFormat:
+    """Errors: TypeError, for a class whose state cannot be stored."""
+    try:
+        if not has_declared_state(cls, release):
+            return _legacy_formats.state_format(cls, actor, release)
+        return (SnapshotFormat if actor.has_format else DeclaredFormat)(cls, actor.version)
+    except (NameError, TypeError) as error:
+        raise annotation_error(f"the state of {cls.__name__}", error) from None
+
+
 def register(
     node: NodeBase,
     cls: type,
@@ -166,8 +184,8 @@ def register(
     timeout: Duration | None,
 ) -> Call[Host]:
     """`retry_for` applies if the class states none."""
-    declared = actor_class(cls)
-    state = declared.state_format(release)
+    declared = actor_class(cls, has_declared_state(cls, release))
+    state = _state_format(cls, declared, release)
     declared.check_constructor()
     kind, version, method_timeout_ns, method_timeouts, idle_expiry_ns = declared.declared[:5]
     options = version, True, list(declared.methods), method_timeout_ns, method_timeouts, idle_expiry_ns

@@ -6,18 +6,15 @@ import copy
 import dataclasses
 import enum
 import functools
-import inspect
-import re
 import types
 from collections import deque
 from datetime import datetime
 from typing import Any, NamedTuple
 
-from .._payload._annotations import is_dataclass, is_model, own_annotations
+from .._payload._annotations import is_dataclass, is_model
 from .._payload._encoder import _LEAVES
 
 MUTABLE = (list, dict, set, bytearray, deque)
-_SHARED_MARK = re.compile(r"\b(ClassVar|Final)\b")  # by name, because the annotations need not resolve
 
 
 class Layout(NamedTuple):
@@ -44,18 +41,6 @@ def layout_of(kind: Any) -> Layout:
     return Layout(is_record, False, fields, frozenset((*fields, *caches, "__orig_class__")), slots)
 
 
-def has_hooks(record: Any) -> bool:
-    """Whether making the dataclass or model may check or change its fields."""
-    if is_model(record) or hasattr(record, "__post_init__"):
-        return True
-    return has_own_init(record) or not (record.__dataclass_params__.frozen or record.__setattr__ is object.__setattr__)
-
-
-def has_own_init(record: Any) -> bool:
-    """Whether `__init__` is not the one that `dataclass` generates."""
-    return getattr(getattr(record.__init__, "__code__", None), "co_filename", "") != "<string>"
-
-
 def attributes(instance: Any, layout: Layout) -> dict[str, Any]:
     """All that the object holds itself, except a model's extra fields. Do not change the result."""
     held: dict[str, Any] = getattr(instance, "__dict__", {})
@@ -75,20 +60,6 @@ def put(instance: Any, name: str, value: object) -> None:
         object.__setattr__(instance, name, value)
     else:
         vars(instance)[name] = value
-
-
-def class_defaults(kind: Any) -> list[str]:
-    """The names of class-level values that an object may make its own. Constants and ClassVar stay with the class."""
-    if is_model(kind):
-        return []  # pydantic allows only ClassVar
-    hints = {name: hint for base in kind.__mro__[::-1] for name, hint in own_annotations(base).items()}
-    names = {name: None for base in kind.__mro__ for name in vars(base) if not name.startswith(("__", "_abc_"))}
-    return [
-        name
-        for name in names
-        if not (name.isupper() or name in layout_of(kind).declared or _SHARED_MARK.search(str(hints.get(name))))
-        and not (callable(value := inspect.getattr_static(kind, name)) or hasattr(value, "__get__"))
-    ]
 
 
 def is_mutable(value: Any) -> bool:
@@ -115,16 +86,6 @@ def loses_zone(value: object) -> bool:
     return isinstance(value, datetime) and value.tzinfo is not None and value.tzinfo.utcoffset(None) is None
 
 
-def parts(value: Any, found: set[int]) -> set[int]:
-    """Adds the ids of the containers and records in `value`."""
-    if is_mutable(value) and id(value) not in found:
-        found.add(id(value))
-        held = value if isinstance(value, (*MUTABLE, tuple)) else attributes(value, layout_of(value.__class__))
-        for item in held.values() if isinstance(held, dict) else held:
-            parts(item, found)
-    return found
-
-
 def unshared(value: Any, copies: dict[int, Any] | None = None) -> Any:
     """A copy of the containers and records in `value`. Other objects, such as connections, are not copied."""
     if not is_mutable(value):
@@ -143,15 +104,3 @@ def unshared(value: Any, copies: dict[int, Any] | None = None) -> Any:
         for name, item in attributes(value, layout_of(value.__class__)).items():
             put(own, name, unshared(item, copies))
     return own
-
-
-def used_names(cls: type) -> set[str]:
-    """The names of attributes and globals that occur in the class's methods and properties."""
-    members = [member for base in cls.__mro__ for member in vars(base).values()]
-    members += [part for one in members if isinstance(one, property) for part in (one.fget, one.fset)]
-    codes = [
-        one.__code__ for one in map(inspect.unwrap, filter(inspect.isfunction, members)) if inspect.isfunction(one)
-    ]
-    for code in codes:  # it grows by the nested functions
-        codes += [constant for constant in code.co_consts if inspect.iscode(constant)]
-    return {name for code in codes for name in code.co_names}

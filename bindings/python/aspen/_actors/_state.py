@@ -1,230 +1,181 @@
-"""Turns a stored state into an actor's object, and back. A save checks that the next call would see the same."""
+"""Turns a stored state into an actor's object, and back.
+
+The state is the declared fields. A load sets them without running the constructor, and then calls `on_load`. A save
+refuses an object that the next load would not give back.
+"""
 
 from __future__ import annotations
 
 import inspect
-from collections.abc import Set
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any
 
 from .._base._keys import to_bytes
-from .._payload._codec import parse
-from .._payload._encoder import DEPTH_MAX, _is_plain, _write, to_json
-from .._payload._faults import EncodeError
-from ._aliases import AliasFinder, IsStored
-from ._attributes import MUTABLE, attributes, class_defaults, is_json, is_mutable, layout_of, put, unshared
-from ._derived import Derivations
-from ._names import Names
-from ._state_rules import StateRules
-from ._state_writer import ABSENT, StateWriter, deleted
-from ._unknown_fields import Sources, UnknownFields
+from .._payload._codec import _checked, parse
+from .._payload._faults import DecodeError, EncodeError, MismatchError
+from ._aliases import AliasFinder
+from ._attributes import MUTABLE, put, unshared
+from ._declared import check_members, declared_by
+from ._state_check import ABSENT, REFUSAL, compare_records, encoded, write_record
+from ._state_proof import PROOF_DEPTH_MAX, Provers, UnprovenError
+from ._state_reader import RecordReader, StateReader
+from ._transient import members_of
+from ._unknown_fields import UnknownFields, collecting
 
-_REFUSAL = "the call changed nothing, because its state cannot be stored: "
+_HOOK_REMEDY = "let it set only transient fields, and change stored ones in methods or in upgrade()"
 
 
 @dataclass(slots=True)
 class Loaded:
-    """An object, and what its save needs to know of the load."""
-
     instance: Any
-    state: bytes | None = None
-    version: int = 0
-    keys: Set[str] = frozenset()
-    """Of the state, in the class's spelling."""
-    unknown: dict[str, object] = field(default_factory=dict)
-    """The fields that only other code of the same version knows."""
-    nested: UnknownFields | None = None
-    """The same, of nested records."""
-    written: tuple[object, Sources] | None = None
-    """With any of those: the JSON of the object as it was loaded."""
-    defaults: dict[str, object] = field(default_factory=dict)
-    """The mutable class-level values, as the object got them."""
-    copies: dict[str, Any] = field(default_factory=dict)
-    """The object's own copies of them, which a call may change in place."""
-    constructed: Set[str] = frozenset()
-    """The attributes other than fields that the object had before the call."""
-    resources: dict[str, object] = field(default_factory=dict)
-    """Those of them that each load makes anew until a call changes them, such as a time or a tuple."""
-    derived: dict[str, object] = field(default_factory=dict)
-    """The values that a hook has derived."""
+    state: bytes | None
+    unknown: UnknownFields
 
 
-class StateFormat:
-    """For a class with `snapshot` and `restore`, and the base of the formats that use JSON."""
+class _Format:
+    """Errors: TypeError or NameError, for a class whose state cannot be stored."""
 
-    def __init__(self, cls: Any, version: int, rules: StateRules) -> None:
-        self._cls, self._version, self._rules = cls, version, rules
-        self._layout = layout_of(cls)
-        self._package = cls.__module__.partition(".")[0]
-        self._class_defaults = class_defaults(cls) if rules.keeps_attributes else []
-        self._upgrades = isinstance(inspect.getattr_static(cls, "upgrade", None), (staticmethod, classmethod))
+    def __init__(self, cls: Any, version: int) -> None:
+        self._cls, self._version = cls, version
+        self._declared = declared_by(cls)
+        self._has_hook = callable(getattr(cls, "on_load", None))
+        check_members(self._declared)
+        members = members_of(cls)
+        names = [] if self._declared.layout.is_model else [one.name for one in self._declared.fields]
+        self._class_defaults = {
+            name: members[name] for name in names if name in members and not hasattr(members[name], "__get__")
+        }
+
+    def _construct(self) -> Any:
+        """A new object. It gets copies of the class-level defaults first, because `__init__` may change them."""
+        if not self._class_defaults:
+            return self._cls()
+        instance = self._declared.make(unshared(self._class_defaults))
+        instance.__init__()
+        return instance
+
+
+class SnapshotFormat(_Format):
+    """For a class with `snapshot` and `restore`."""
 
     def load(self, state: bytes | None, version: int) -> Loaded:
-        loaded = self._new()
+        instance = self._construct()
         if state is not None:
-            loaded.instance.restore(state, version)
-            loaded.state = state
-        return loaded
+            instance.restore(state, version)
+        if self._has_hook:
+            before = self._snapshot(instance)
+            instance.on_load()
+            if self._snapshot(instance) != before:
+                raise TypeError(f"on_load() changed the result of snapshot(); {_HOOK_REMEDY}")
+        return Loaded(instance, state, {})
 
     def save(self, loaded: Loaded) -> bytes:
-        state = to_bytes(loaded.instance.snapshot(), "the result of snapshot()")
-        if loaded.defaults and self._rules.warns_of_conflict:
-            self._drop_defaults(loaded)
-            self._note_copies(loaded)
-        if state != loaded.state:
+        if (state := self._snapshot(loaded.instance)) != loaded.state:
             try:
-                self.load(state, self._version)
+                self._construct().restore(state, self._version)
             except Exception as error:
                 raise ValueError(f"its state would not load again; restore() raised {error!r}") from error
         return state
 
-    def _parse(self, state: bytes, version: int) -> Any:
-        value = parse(state)
-        return self._cls.upgrade(value, version) if version < self._version and self._upgrades else value
-
-    def _new(self) -> Loaded:
-        defaults = self._class_defaults
-        if not defaults or not any(is_mutable(getattr(self._cls, name)) for name in defaults):
-            return Loaded(self._cls())
-        loaded = Loaded(self._cls.__new__(self._cls))
-        self._own_defaults(loaded)  # first, because __init__ may change them
-        loaded.instance.__init__()
-        return loaded
-
-    def _own_defaults(self, loaded: Loaded) -> None:
-        """Gives the object a copy of each mutable class-level value, which all actors would otherwise share."""
-        for name in self._class_defaults if hasattr(loaded.instance, "__dict__") else ():
-            if name not in vars(loaded.instance) and is_mutable(default := getattr(self._cls, name)):
-                loaded.defaults[name] = unshared(default)
-                loaded.copies[name] = unshared(default)
-                put(loaded.instance, name, loaded.copies[name])
-
-    def _drop_defaults(self, loaded: Loaded) -> None:
-        """A copy that no call has changed is not stored, so that new code can change the class's value."""
-        for name, default in loaded.defaults.items():
-            if StateWriter(self._package, set()).is_same(vars(loaded.instance).get(name, ABSENT), default):
-                del vars(loaded.instance)[name]
-        loaded.defaults.clear()
-
-    def _note_copies(self, loaded: Loaded) -> None:
-        """Requires: the unchanged ones were dropped."""
-        for name, own in loaded.copies.items():
-            if vars(loaded.instance).get(name) is own:
-                self._rules.note_kept(self._cls, name)
+    def _snapshot(self, instance: Any) -> bytes:
+        return to_bytes(instance.snapshot(), "the result of snapshot()")
 
 
-def _encoded(plain: Any) -> bytes:
-    try:
-        return "".join(_write(plain, 0)).encode()
-    except ValueError:
-        return to_json(plain, "state")  # it names the field
+class DeclaredFormat(_Format):
+    """The JSON of the declared fields."""
 
-
-class JsonFormat(StateFormat):
-    """What plain classes and records have in common."""
-
-    def __init__(self, cls: Any, version: int, rules: StateRules) -> None:
-        super().__init__(cls, version, rules)
-        self._derivations = Derivations(cls)
+    def __init__(self, cls: Any, version: int) -> None:
+        if issubclass(cls, (*MUTABLE, tuple)):
+            raise TypeError("the items of a container are not stored; keep the container in a field")
+        super().__init__(cls, version)
+        self._reader = RecordReader(self._declared, StateReader(), self._construct)
+        self._prove = Provers().actor(cls)
         self._aliases = AliasFinder()
-        self._split_fields: set[str] = set()  # those with a warning, which need no further trial
-        if issubclass(cls, MUTABLE):
-            problem = "the items of a container are not stored; keep the container in a field"
-            if rules.refuses_loss:
-                raise TypeError(problem)
-            rules.warn_of_loss(cls.__name__, problem)
-
-    def _lose(self, name: str, problem: str) -> None:
-        if self._rules.refuses_loss:
-            raise TypeError(_REFUSAL + problem)
-        self._rules.warn_of_loss(f"{self._cls.__name__}.{name}", problem)
-
-    def _check_aliases(self, instance: object, state: bytes, is_stored: IsStored) -> None:
-        """Reports each object that is stored twice, unless a load makes it one object again."""
-        found = [alias for alias in self._aliases.find(instance, is_stored) if alias.field not in self._split_fields]
-        again = self.load(state, self._version).instance if found else None
-        for alias in found:
-            if alias.field not in self._split_fields and alias.is_split_in(again):
-                if self._rules.refuses_loss:
-                    raise TypeError(f"{_REFUSAL}{alias}")
-                self._rules.warn_of_loss(alias.field, alias, is_alias=True)
-                self._split_fields.add(alias.field)
-
-    def _settle_defaults(self, loaded: Loaded) -> None:
-        """Leaves the object only those copies of class-level values that it is to store."""
-        self._drop_defaults(loaded)
-        for name, own in () if self._rules.refuses_loss else loaded.copies.items():
-            if vars(loaded.instance).get(name) is own and not _is_plain(own, DEPTH_MAX - 1):
-                self._lose(name, "it is not plain JSON, so this process's actors share it; mark it as a ClassVar")
-                self._share(name, vars(loaded.instance).pop(name))
-        self._note_copies(loaded)
-
-    def _share(self, name: str, changed: Any) -> None:
-        self._class_defaults = [other for other in self._class_defaults if other != name]
-        shared = getattr(self._cls, name)
-        if isinstance(shared, dict):
-            for key, item in changed.items():  # a Counter's update() would add
-                shared[key] = item
-        elif isinstance(shared, set):
-            shared.update(changed)
-        elif isinstance(shared, list):
-            shared[:] = changed
-        else:
-            setattr(self._cls, name, changed)
-
-
-class AttributeFormat(JsonFormat):
-    """For a plain class: its attributes, which hold only JSON."""
+        self._upgrades = isinstance(inspect.getattr_static(cls, "upgrade", None), (staticmethod, classmethod))
+        try:
+            sample = self._construct()
+        except Exception:  # it may work only in a call, which then makes this check
+            return
+        self._encode(sample, {}, "")
 
     def load(self, state: bytes | None, version: int) -> Loaded:
-        loaded = self._new()
-        self._drop_defaults(loaded)
-        instance, held = loaded.instance, attributes(loaded.instance, self._layout)
-        loaded.constructed = frozenset(held)
-        value = {} if state is None else self._respell(self._parse(state, version), loaded)
-        for name in held.keys() - value.keys() if self._rules.keeps_attributes else ():
-            if held[name] is not loaded.copies.get(name):
-                put(instance, name, unshared(held[name]))
-            if not is_json(held[name], DEPTH_MAX - 1):
-                loaded.resources[name] = unshared(held[name])
-        if self._layout.slots:
-            for name, item in value.items():
-                if name in self._layout.slots or hasattr(instance, "__dict__"):
-                    put(instance, name, item)
-                elif version == self._version:
-                    loaded.unknown[name] = item
-        elif value:
-            vars(instance).update(value)
-        self._own_defaults(loaded)
-        return loaded
-
-    def _respell(self, value: dict[str, Any], loaded: Loaded) -> dict[str, Any]:
-        if value.keys() <= loaded.constructed:
-            return value
-        known = *loaded.constructed, *self._class_defaults, *self._layout.slots
-        if (spelled := Names(known).respell(value)).keys() == value.keys():
-            return spelled
-        return Names((*known, *value.keys() & self._derivations.methods.assigned)).respell(value)
+        unknown: UnknownFields = {}
+        value = self._new_state() if state is None else self._stored_state(state, version)
+        token = collecting.set(unknown if version == self._version else None)  # a later version may have removed them
+        try:
+            instance = _checked(self._reader.read, value)
+        except DecodeError as error:
+            remedy = "raise the kind's version and define upgrade()"
+            raise TypeError(f"the state that version {version} saved does not fit: {error}; {remedy}") from None
+        finally:
+            collecting.reset(token)
+        for name, factory in self._declared.transient.items():
+            put(instance, name, factory())
+        if self._has_hook:
+            self._run_hook(instance)
+        return Loaded(instance, state, unknown)
 
     def save(self, loaded: Loaded) -> bytes:
-        if loaded.copies:
-            self._settle_defaults(loaded)
-        held = attributes(loaded.instance, self._layout)
-        for name in loaded.constructed - held.keys():
-            if self._rules.refuses_loss:
-                raise deleted().under(name).as_error(EncodeError, _REFUSAL)
-            self._lose(name, str(deleted()))
-        for name in held.keys() - self._respell(held, loaded).keys():
-            self._lose(name, f"the attribute {name!r} is another's spelling; set both in __init__")
-        changing = {name: value for name, value in held.items() if not is_json(value, DEPTH_MAX - 1)}
-        for name, value in list(changing.items()):
-            if not _is_plain(value, DEPTH_MAX - 1):
-                remedy = "make the class a dataclass that declares it, or share it as a ClassVar"
-                raise TypeError(f"the attribute {name!r} is not plain JSON of under {DEPTH_MAX} levels; {remedy}")
-            if value != loaded.resources.get(name, ABSENT):
-                self._lose(name, f"a tuple in the attribute {name!r} would load as a list; use a list")
-                del changing[name]
-        state = _encoded({name: value for name, value in held.items() if name not in changing} | loaded.unknown)
-        if self._rules.checks_aliases and self._aliases.may_have_any(held.values()):
-            self._check_aliases(loaded.instance, state, lambda _kind, name, _value: name not in changing)
+        return self._encode(loaded.instance, loaded.unknown, REFUSAL)
+
+    def _new_state(self) -> Any:
+        """A new actor is loaded too, so it shares no object with a default factory."""
+        return parse(self._encode(self._construct(), {}, REFUSAL))
+
+    def _stored_state(self, state: bytes, version: int) -> Any:
+        """With a new object's values for the fields that it lacks."""
+        value = parse(state)
+        if version < self._version and self._upgrades:
+            value = self._cls.upgrade(value, version)
+        names = self._reader.names
+        if type(value) is not dict or value.keys() >= names.exact or self._reader.is_opaque or self._declared.is_root:
+            return value
+        value = names.respell(value)
+        return value if value.keys() >= names.exact else self._new_state() | value
+
+    def _run_hook(self, instance: Any) -> None:
+        before = self._text(instance)
+        instance.on_load()
+        if (after := self._text(instance)) != before:
+            old, new = parse(before), parse(after)
+            keys = old | new if type(old) is type(new) is dict else ()
+            changed = [repr(key) for key in keys if repr(old.get(key, ABSENT)) != repr(new.get(key, ABSENT))]
+            raise TypeError(f"on_load() changed the stored field {', '.join(changed)}; {_HOOK_REMEDY}")
+
+    def _proven(self, instance: Any) -> Any:
+        """The object in JSON's own types, or None unless each value has exactly its declared type."""
+        try:
+            return self._prove(instance, PROOF_DEPTH_MAX)
+        except (UnprovenError, MismatchError):
+            return None
+
+    def _text(self, instance: Any) -> bytes:
+        plain = self._proven(instance)
+        return self._encode(instance, {}, REFUSAL) if plain is None else encoded(plain)
+
+    def _encode(self, instance: Any, unknown: UnknownFields, refusal: str) -> bytes:
+        """Errors: TypeError, whose message begins with `refusal`."""
+        if (plain := self._proven(instance)) is None:
+            state = self._compared(instance, refusal)
+        else:
+            state = encoded(plain)
+        if plain is None or state.count(b"{") + state.count(b"[") > 2:  # one container cannot be held twice
+            self._check_aliases(instance, refusal)
+        return encoded(write_record(instance, unknown)) if unknown else state
+
+    def _compared(self, instance: Any, refusal: str) -> bytes:
+        try:
+            state = encoded(write_record(instance, {}))
+            compare_records(instance, self._reader.read(parse(state)))
+        except MismatchError as error:
+            raise error.as_error(EncodeError, refusal) from None
+        except RecursionError:
+            raise TypeError(f"{refusal}it is nested too deeply; flatten it") from None
         return state
+
+    def _check_aliases(self, instance: Any, refusal: str) -> None:
+        transient = self._declared.transient
+        stored = [item for name, item in self._declared.held_by(instance).items() if name not in transient]
+        if self._aliases.may_have_any([instance] if self._declared.takes_extra else stored):
+            for alias in self._aliases.find(instance, lambda kind, name, _: name not in declared_by(kind).transient):
+                raise TypeError(f"{refusal}{alias}")

@@ -9,10 +9,11 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, Literal
 
-from .._payload import _annotations, _models
+from .._payload import _annotations
 from .._payload._encoder import _LEAVES, _in_order, _scalar
 from .._payload._scalars import TEXT_SCALARS, unfrozen
-from ._attributes import attributes, has_hooks, is_json, layout_of, loses_zone
+from ._attributes import is_json, layout_of, loses_zone
+from ._declared import declared_by
 
 #: From a value, and the levels of records that may follow, to JSON's own types.
 Prover = Callable[[Any, int], Any]
@@ -69,10 +70,11 @@ def _tuple(leaves: list[Any], members: list[Prover], value: Any, depth: int) -> 
     return [member(value[index], depth) for index, member in enumerate(members)]
 
 
-def _map(key: type, leaves: frozenset[Any], item: Prover, value: Any, depth: int) -> Any:
+def _map(takes_any: bool, key: type, leaves: frozenset[Any], item: Prover, value: Any, depth: int) -> Any:
     if item is _any and key is str and type(value) is dict and is_json(value, PROOF_DEPTH_MAX):
         return value
-    if not isinstance(value, dict) or not {key}.issuperset(map(type, value)):
+    is_map = type(value) is dict or (takes_any and isinstance(value, dict))
+    if not is_map or not {key}.issuperset(map(type, value)):
         raise UnprovenError
     if key is str and leaves.issuperset(map(type, value.values())):
         return dict(value)
@@ -89,9 +91,9 @@ def _leaves(hint: Any) -> frozenset[Any]:
 class Provers:
     """Compiles annotations. A prover's errors: UnprovenError, MismatchError."""
 
+    _takes_any_dict = False
+
     def __init__(self) -> None:
-        #: Whether it met a class whose own code, or whose constraints, must also accept the value.
-        self.met_hooks = False
         self._records: dict[Any, Prover] = {}
 
     def compile(self, hint: Any) -> Prover:
@@ -117,7 +119,7 @@ class Provers:
             is_hashed = origin in (set, frozenset) and item is Any  # a tuple in it would load as a list
             return _never if is_hashed else partial(_items, origin, _leaves(item), self.compile(item))
         if origin is dict and (pair := arguments or (str, Any))[0] in (str, int):
-            return partial(_map, pair[0], _leaves(pair[1]), self.compile(pair[1]))
+            return partial(_map, self._takes_any_dict, pair[0], _leaves(pair[1]), self.compile(pair[1]))
         if _annotations.is_typed_dict(hint) or (isinstance(hint, type) and layout_of(hint).is_record):
             if hint not in self._records:  # it may refer to itself
                 self._records[hint] = lambda value, depth: self._records[hint](value, depth)
@@ -125,40 +127,31 @@ class Provers:
             return self._records[hint]
         return _never
 
-    def fields(self, record: Any) -> dict[str, tuple[str, frozenset[Any], Prover]] | None:
-        """By name: the key, the scalar types and the prover. None if pydantic converts a field."""
-        if not _annotations.is_model(record):
-            hints = _annotations.field_hints(record)
-            names = hints if _annotations.is_typed_dict(record) else layout_of(record).fields
-            described = [(name, name, hints[name]) for name in names]
-        elif record.__pydantic_root_model__ or (fields := _models.model_fields(record)) is None:
-            return None
-        elif all(one.standard or one.excluded for one in fields):
-            described = [(one.name, one.written, one.hint) for one in fields if not one.excluded]
-        else:
-            return None
-        self.met_hooks |= not _annotations.is_typed_dict(record) and has_hooks(record)
-        return {name: (key, _leaves(hint), self.compile(hint)) for name, key, hint in described}
+    def actor(self, cls: type) -> Prover:
+        """Unlike a nested record, it may also be a plain class or an attrs class."""
+        return self._record(cls)
 
     def _record(self, record: Any) -> Prover:
-        try:
-            fields = self.fields(record)
-        except (NameError, TypeError):  # the type of a field that the constructor does not take
+        held_by: Callable[[Any], dict[str, Any]]
+        if _annotations.is_typed_dict(record):
+            described = [(name, name, hint) for name, hint in _annotations.field_hints(record).items()]
+            kind, held_by, names = dict, dict, frozenset(_annotations.field_hints(record))
+        elif (declared := declared_by(record)).is_provable:
+            described = [(one.name, one.key, one.hint) for one in declared.fields]
+            kind, held_by, names = record, declared.held_by, declared.names
+        else:
             return _never
-        if fields is None or getattr(record, "__private_attributes__", None):
-            return _never
-        is_dict, layout = _annotations.is_typed_dict(record), layout_of(record)
-        kind: Any = dict if is_dict else record
+        fields = [(name, key, _leaves(hint), self.compile(hint)) for name, key, hint in described]
 
         def prove(value: Any, depth: int) -> Any:
-            if type(value) is not kind or not depth or (layout.is_model and value.__pydantic_extra__):
-                raise UnprovenError
-            held = value if is_dict else attributes(value, layout)
-            if held.keys() != fields.keys():
+            if type(value) is not kind or not depth or not names.issuperset(held := held_by(value)):
                 raise UnprovenError
             plain = {}
-            for name, (key, leaves, prover) in fields.items():
-                plain[key] = item if type(item := held[name]) in leaves else prover(item, depth - 1)
+            try:
+                for name, key, leaves, prover in fields:
+                    plain[key] = item if type(item := held[name]) in leaves else prover(item, depth - 1)
+            except KeyError:
+                raise UnprovenError from None
             return plain
 
         return prove

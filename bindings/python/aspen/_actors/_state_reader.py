@@ -1,59 +1,26 @@
-"""Decodes a state. Unlike a payload, a record can get back what its constructor does not take, or changes."""
+"""Decodes a state. Unlike in a payload, a record gets its stored values without running its constructor."""
 
 from __future__ import annotations
 
-import contextlib
-import dataclasses
-import typing
-from collections import Counter, OrderedDict, defaultdict, deque
-from collections.abc import Iterable
+import json
+from collections.abc import Callable
 from functools import partial
 from typing import Any
 
 from .._payload import _annotations, _models
-from .._payload._decoder import Compiler, _arguments
-from .._payload._faults import Decoder
-from .._payload._scalars import exactly, unchanged
-from ._attributes import attributes, class_defaults, has_hooks, layout_of, put
+from .._payload._decoder import _AS_PARSED, Compiler, _build
+from .._payload._faults import Decoder, MismatchError
+from .._payload._scalars import exactly
+from ._attributes import unshared
+from ._declared import TRANSIENT_REMEDY, Declared, Field, declared_by
+from ._model_keys import read_keys, validation_keys, written_keys
 from ._names import Names, fold
-from ._state_restorer import ConstructedValues, Constructor
+from ._special_maps import with_maps
 from ._unknown_fields import note_unknown
 
-_SPECIAL_MAPS = (defaultdict, Counter, OrderedDict)
 
-
-def written_keys(record: Any) -> dict[str, str]:
-    """From each field of a dataclass or a model to its key in the state."""
-    if _annotations.is_model(record):
-        return {name: field.serialization_alias or name for name, field in record.model_fields.items()}
-    return {name: name for name in layout_of(record).fields}
-
-
-def read_keys(record: Any) -> set[str]:
-    """Keys that a model reads in place of those that it writes."""
-    if not _annotations.is_model(record):
-        return set()
-    by_name = record.model_config.get("populate_by_name") or record.model_config.get("validate_by_name")
-    return {key for name in record.model_fields for key in _accepted(record, name) + [name] * bool(by_name)}
-
-
-def _accepted(model: Any, name: str) -> list[str]:
-    alias = model.model_config.get("validate_by_alias", True) and model.model_fields[name].validation_alias
-    return [one for one in getattr(alias, "choices", [alias or name]) if isinstance(one, str)]
-
-
-def takes_attributes(model: Any) -> bool:
-    """Whether every host would load the model with keys that it does not declare."""
-    return not model.__pydantic_root_model__ and model.model_config.get("extra") != "forbid"
-
-
-class StateReader(Compiler):
-    def __init__(self, restorer: ConstructedValues) -> None:
-        super().__init__()
-        self._restorer = restorer
-        #: The dataclasses and models that it has met.
-        self.records: dict[type, None] = {}
-        self._model_constructors: dict[type, Constructor] = {}
+class RespellingCompiler(Compiler):
+    """Matches keys by the rule for names, and notes a TypedDict's unknown keys."""
 
     def _count_unknown(self, value: dict[str, Any], keys: frozenset[str]) -> int:
         return 0 if keys.issuperset(value) else len(set(map(fold, value)) - set(map(fold, keys)))
@@ -69,135 +36,116 @@ class StateReader(Compiler):
 
         return read
 
-    def _lenient(self, hint: Any) -> Decoder:
-        """For what the constructor does not take. Its type need not be one of the payload rule."""
-        before = dict(self._named)
-        try:
-            return self.compile(hint)
-        except (NameError, TypeError):
-            self._named = before
-            return unchanged
 
+class StateReader(RespellingCompiler):
     def _dataclass(self, declared: Any) -> Decoder:
-        record, hints = typing.get_origin(declared) or declared, _annotations.field_hints(declared)
-        parameters = _annotations.signature(record).parameters
-        takes_any = any(one.kind is one.VAR_KEYWORD for one in parameters.values())
-        fields, late = [], {}
-        for field in dataclasses.fields(record):
-            if field.init and (takes_any or field.name in parameters):
-                required = field.default is dataclasses.MISSING and field.default_factory is dataclasses.MISSING
-                fields.append(self._field(field.name, field.name, hints[field.name], not required))
-            else:
-                late[field.name] = self._lenient(hints[field.name])
-        names, defaults = Names(layout_of(record).fields), class_defaults(record)
-        maps = _special_maps((one.name, hints[one.name], one.default_factory) for one in dataclasses.fields(record))
-
-        def make(arguments: dict[str, Any]) -> Any:
-            try:
-                return record(**arguments)
-            except (TypeError, ValueError) as error:
-                raise _models.from_validation(error) from None
-
-        self.records[record] = None
-        constructor = Constructor(make, {one.key: one.key for one in fields})
-        build = partial(self._restorer.build, constructor) if has_hooks(record) else make
-
-        def decode(value: Any) -> Any:
-            if type(value) is dict and names.exact.issuperset(value):
-                built = build(_arguments(fields, value))
-            else:
-                built = build(_arguments(fields, names.respell(exactly(dict, value))))
-                others = attributes(built, layout_of(record)).keys() - layout_of(record).declared | set(defaults)
-                value = Names(names.exact | others).respell(value)
-                self._restorer.restore(built, dict.fromkeys(others, unchanged), value, constructor)
-                note_unknown(built, value, names.exact | others)
-            if late:
-                self._restorer.restore(built, late, value, constructor)
-            return _with_maps(built, maps) if maps else built
-
-        return decode
-
-    def _model_maker(self, model: type, make: Decoder, fields: Iterable[_models.ModelField]) -> Decoder:
-        self._model_constructors[model] = Constructor(make, {one.read: one.name for one in fields if one.standard})
-        return partial(self._restorer.build, self._model_constructors[model])
+        return RecordReader(declared_by(declared), self).read
 
     def _model(self, model: Any) -> Decoder:
-        self.records[model] = None
-        decode = super()._model(model)
-        if model.__pydantic_root_model__:
-            return decode
-        private = {name: self._lenient(_private_hint(model, name)) for name in model.__private_attributes__}
-        names = Names((*written_keys(model).values(), *private))
-        computed = (one.alias or name for name, one in model.model_computed_fields.items())
-        known = {*names.exact, *read_keys(model), *computed}
-        # A model that converts itself may have read any key.
-        keeps_unknown = _models.model_fields(model) is not None
-        renamed = _validation_keys(model) if _models.model_fields(model) is None else {}
-        maps = _special_maps((name, one.annotation, one.default_factory) for name, one in model.model_fields.items())
-
-        def read(value: Any) -> Any:
-            if type(value) is not dict:  # a model may convert itself to anything
-                return decode(value)
-            if names.exact.issuperset(value):
-                return build(value)
-            built = build(value := names.respell(value))
-            if keeps_unknown:
-                note_unknown(built, value, {*known, *(getattr(built, "model_extra", None) or ())})
-            return built
-
-        def build(value: dict[str, Any]) -> Any:
-            if not (private or renamed or maps):
-                return decode(value)
-            built = decode({renamed.get(key, key): item for key, item in value.items() if key not in private})
-            self._restorer.restore(built, private, value, self._model_constructors.get(model))
-            return _with_maps(built, maps)
-
-        return read
+        return self._dataclass(model)
 
 
-def _special_maps(fields: Iterable[tuple[str, Any, Any]]) -> dict[str, Any]:
-    """From names, types and default factories: defaults that are a defaultdict, Counter, OrderedDict or deque."""
-    maps = {}
-    for name, hint, factory in fields:
-        if (typing.get_origin(hint) or hint) in (*_annotations.MAPS, deque):
-            with contextlib.suppress(Exception):  # there may be no factory, or one that works only in a call
-                if type(default := factory()) in (*_SPECIAL_MAPS, deque):
-                    maps[name] = default
-    return maps
+class RecordReader:
+    """Errors: TypeError (an unsupported type), and MismatchError from `read`.
 
+    `new_actor` is given for the actor itself, whose transient fields are left to the caller.
+    """
 
-def _like(default: Any, value: Any) -> Any:
-    if type(value) is type(default) is deque:
-        return deque(value, default.maxlen)
-    if type(value) is not dict or type(default) not in _SPECIAL_MAPS:
-        return value
-    if type(default) is not defaultdict:
-        return type(default)(value)
-    item = default.default_factory and default.default_factory()
-    if type(item) in _SPECIAL_MAPS:
-        value = {key: _like(item, one) for key, one in value.items()}
-    return defaultdict(default.default_factory, value)
+    def __init__(self, declared: Declared, compiler: Compiler, new_actor: Callable[[], Any] | None = None) -> None:
+        self._declared, cls = declared, declared.cls
+        self._new_actor = new_actor
+        self._transient = {} if new_actor else declared.transient
+        self._fields = [
+            (one.name, one.key, one.hint if one.hint in _AS_PARSED else None, self._compile(compiler, one))
+            for one in declared.fields
+        ]
+        converted = [written_keys(cls)[name] for name in declared.converted]
+        #: The keys of the stored fields.
+        self.names = Names((*(one.key for one in declared.fields), *converted))
+        self._known = {*self.names.exact, *declared.transient, *read_keys(cls)}
+        self._model_fields = _models.model_fields(cls) if declared.layout.is_model else ()
+        #: Whether it is a model that pydantic converts as a whole, to any keys or to no object.
+        self.is_opaque = self._model_fields is None
+        self._is_simple = declared.is_provable and not (self._transient or self.is_opaque)
 
+    def _compile(self, compiler: Compiler, field: Field) -> Decoder:
+        try:
+            return compiler.compile(field.hint)
+        except TypeError as error:
+            raise TypeError(f"the field {field.name!r}: {error}, or {TRANSIENT_REMEDY}") from None
 
-def _with_maps(record: Any, maps: dict[str, Any]) -> Any:
-    for name, default in maps.items():
-        put(record, name, _like(default, getattr(record, name)))
-    return record
+    def read(self, value: Any) -> Any:
+        if self._is_simple and type(value) is dict and value.keys() == self.names.exact:
+            values = self._decode(value)
+            return self._declared.make(values) if len(values) == len(value) else self._complete(values, value)
+        if self.is_opaque:
+            return self._complete(self._decode(value) if type(value) is dict else {}, value)
+        if self._declared.is_root:
+            value = {"root": value}
+        value = self.names.respell(exactly(dict, value))
+        for field in self._model_fields or ():  # a key that only validation knows stands for the field too
+            if field.written not in value and (given := value.keys() & {field.read, field.name} & self._known):
+                value = value | {field.written: value[min(given)]}
+        return self._complete(self._decode(value), value)
 
+    def _decode(self, value: dict[str, Any]) -> dict[str, Any]:
+        values = {}
+        for name, key, as_parsed, decode in self._fields:
+            if type(item := value.get(key)) is as_parsed:
+                values[name] = item
+            elif key in value:
+                try:
+                    values[name] = decode(item)
+                except MismatchError as error:
+                    if item is not None:  # as in a payload, a null that the type lacks selects the default
+                        raise error.under(key) from None
+        return values
 
-def _private_hint(model: Any, name: str) -> Any:
-    for base in model.__mro__:
-        if name in (hints := _annotations.own_annotations(base)):
-            holder = type("Holder", (), {"__annotations__": {name: hints[name]}, "__module__": base.__module__})
-            with contextlib.suppress(NameError):
-                return typing.get_type_hints(holder)[name]
-    return Any
+    def _complete(self, values: dict[str, Any], value: Any) -> Any:
+        """Adds the fields that the state lacks, that pydantic converts, or that are transient."""
+        declared, constructed = self._declared, None
+        lacking = [*declared.converted, *(one.name for one in declared.fields if one.name not in values)]
+        if lacking:
+            constructed = self._construct(unshared(values), value)
+            values |= {name: unshared(getattr(constructed, name)) for name in lacking if hasattr(constructed, name)}
+        made = declared.make(values | {name: factory() for name, factory in self._transient.items()})
+        if declared.takes_extra and self.is_opaque:
+            made.model_extra.update(getattr(constructed, "model_extra", {}))
+        elif declared.takes_extra:
+            made.model_extra.update({key: item for key, item in value.items() if key not in self._known})
+        elif not self.is_opaque:
+            note_unknown(made, value, self._known)
+        return with_maps(made, declared.maps)
 
+    def _construct(self, values: dict[str, Any], value: Any) -> Any:
+        """A new object. A nested record's constructor gets the stored values that it takes."""
+        if self._declared.layout.is_model:
+            return self._validate(values, value)
+        if self._new_actor:
+            return self._new_actor()
+        arguments: dict[str, Any] = {}
+        parameters = _annotations.signature(self._declared.cls).parameters
+        for field in self._declared.fields:
+            if field.name in parameters and field.name in values:
+                arguments[field.name] = values[field.name]
+            elif field.name in parameters and parameters[field.name].default is parameters[field.name].empty:
+                if not _annotations.takes_none(field.hint):
+                    raise MismatchError("missing").under(field.key)
+                arguments[field.name] = None
+        return _build(self._declared.cls, **arguments)
 
-def _validation_keys(model: Any) -> dict[str, str]:
-    """For a model that converts itself: from a key that it writes, but would not read, to one that it reads."""
-    renamed = {}
-    for name, written in written_keys(model).items():
-        if (read := _accepted(model, name)) and written not in read:
-            renamed[written] = read[0]
-    return renamed
+    def _validate(self, values: dict[str, Any], value: Any) -> Any:
+        model = self._declared.cls
+        if self._model_fields is None:
+            if type(value) is dict:
+                renamed = validation_keys(model)
+                value = {renamed.get(key, key): item for key, item in value.items() if key not in values}
+            return _build(model.model_validate_json, json.dumps(value))
+        given = {}
+        for one in self._model_fields:
+            if one.name in values or (one.written in value and not one.standard):
+                given[one.read] = values.get(one.name, value[one.written])
+            elif not one.has_default and _annotations.takes_none(one.hint):
+                given[one.read] = None
+        validate = partial(model.model_validate, strict=False)
+        return _build(validate, given.get("root") if self._declared.is_root else given)

@@ -8,7 +8,8 @@ if TYPE_CHECKING:
     import asyncio
     import pathlib
 
-    from .._actors import _actor_host, _state
+    from .._actors import _actor_host
+    from .._actors.legacy import _formats as _legacy_formats
     from .._jobs import _flow, _flow_base, _flow_steps, _job_worker
     from .._jobs.legacy import _inference
     from . import _aio_run
@@ -22,7 +23,7 @@ else:
     _flow_steps = LazyModule("aspen._jobs._flow_steps")
     _inference = LazyModule("aspen._jobs.legacy._inference")
     _job_worker = LazyModule("aspen._jobs._job_worker")
-    _state = LazyModule("aspen._actors._state")
+    _legacy_formats = LazyModule("aspen._actors.legacy._formats")
 
 __all__ = [
     "_actor_host",
@@ -32,7 +33,7 @@ __all__ = [
     "_flow_steps",
     "_inference",
     "_job_worker",
-    "_state",
+    "_legacy_formats",
     "asyncio",
     "pathlib",
 ]

@@ -15,7 +15,8 @@ import functools
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from ._attributes import has_own_init, is_mutable, layout_of
+from .._attributes import is_mutable, layout_of
+from ._class_code import has_own_init
 from ._statements import Statement, members, reachable, statements
 
 _HOOKS = ("__init__", "__post_init__", "model_post_init")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from .._base._defaults import defaults_of, warn_of_conflict, warn_once
+from ..._base._defaults import defaults_of, warn_of_conflict, warn_once
 
 _REMEDY = "set ASPEN_DEFAULTS=0.3; otherwise state `defaults`"
 

@@ -5,9 +5,10 @@ from __future__ import annotations
 import contextlib
 from typing import Any
 
-from .._payload._encoder import _LEAVES, to_plain
-from .._payload._faults import Decoder, MismatchError
-from ._attributes import parts, put, unshared
+from ..._payload._encoder import _LEAVES, to_plain
+from ..._payload._faults import Decoder, MismatchError
+from .._attributes import put, unshared
+from ._class_code import parts
 from ._derived import Derivations
 from ._state_rules import StateRules
 

@@ -8,18 +8,23 @@ from dataclasses import MISSING, Field, fields
 from functools import partial
 from typing import Any
 
-from .._payload._codec import _checked
-from .._payload._encoder import _is_plain, to_json
-from .._payload._faults import DecodeError, Decoder, EncodeError, MismatchError
-from ._attributes import MUTABLE, attributes, has_hooks, is_mutable, layout_of, parts, put, unshared, used_names
-from ._names import Names
-from ._state import _REFUSAL, JsonFormat, Loaded, _encoded
-from ._state_proof import PROOF_DEPTH_MAX, Provers, UnprovenError
-from ._state_reader import StateReader, read_keys, written_keys
+from ..._payload._codec import _checked
+from ..._payload._encoder import _is_plain, to_json
+from ..._payload._faults import DecodeError, Decoder, EncodeError, MismatchError
+from .._attributes import MUTABLE, attributes, is_mutable, layout_of, put, unshared
+from .._model_keys import read_keys, written_keys
+from .._names import Names
+from .._state_check import ABSENT, REFUSAL, encoded
+from .._state_proof import PROOF_DEPTH_MAX, UnprovenError
+from .._unknown_fields import UnknownFields, collecting
+from ._class_code import has_hooks, parts, used_names
+from ._graft import Graft
+from ._record_proof import RecordProvers
+from ._state import JsonFormat, Loaded, refuse_transient
+from ._state_reader import StateReader
 from ._state_restorer import ConstructedValues, DerivedValues, StoredValues
 from ._state_rules import StateRules
-from ._state_writer import ABSENT, Attribute, StateWriter
-from ._unknown_fields import Graft, UnknownFields, collecting
+from ._state_writer import Attribute, StateWriter
 
 _NO_NAMES: Set[str] = frozenset()
 
@@ -37,11 +42,13 @@ class RecordFormat(JsonFormat):
         restorer = StoredValues() if rules.keeps_attributes else ConstructedValues()
         reader = StateReader(DerivedValues(self._derivations, rules) if rules.derives else restorer)
         self._read = reader.compile(cls)
+        for record in reader.records:
+            refuse_transient(record)
         self._derivations.records |= reader.records
         self._read_stored = StateReader(StoredValues()).compile(cls)  # what a hook derives is no loss
         self._computed = self._derivations.computed(cls) if rules.derives and has_hooks(cls) else _NO_NAMES
         self._times = self._derivations.times(cls) if rules.derives and has_hooks(cls) else _NO_NAMES
-        provers = Provers()
+        provers = RecordProvers()
         self._provers = provers.fields(cls) or {}
         self._is_provable = not provers.met_hooks and not self._layout.is_model
         self._keys = written_keys(cls)
@@ -158,15 +165,15 @@ class RecordFormat(JsonFormat):
         has_others = self._rules.keeps_attributes and (loaded.constructed or self._undeclared(loaded.instance))
         if self._provers and len(proven) == len(self._provers) and not has_others:
             if self._is_provable:
-                return _encoded(proven | loaded.unknown if loaded.unknown else proven)
+                return encoded(proven | loaded.unknown if loaded.unknown else proven)
             if not getattr(loaded.instance, "__pydantic_extra__", None):
-                state = _encoded(plain := proven | loaded.unknown)
+                state = encoded(plain := proven | loaded.unknown)
                 if state == loaded.state or self._reload(plain, loaded) == loaded.instance:
                     return state
         try:
             return self._save_compared(loaded, proven, stored)
         except MismatchError as error:
-            raise error.as_error(EncodeError, _REFUSAL) from None
+            raise error.as_error(EncodeError, REFUSAL) from None
 
     def _save_compared(self, loaded: Loaded, proven: dict[str, object], stored: set[Attribute]) -> bytes:
         """Each round adds the attributes that the last one would have lost, and omits those that cannot be stored."""
@@ -180,7 +187,7 @@ class RecordFormat(JsonFormat):
             plain = self._write_with_nested(loaded, writer)
             if loaded.unknown:
                 plain |= {key: item for key, item in loaded.unknown.items() if key not in plain}
-            state = _encoded(plain)
+            state = encoded(plain)
             writer.compare(loaded.instance, self._reload(plain, loaded))
             if not (writer.lost or writer.losses):
                 return state
@@ -239,7 +246,7 @@ class RecordFormat(JsonFormat):
             changed = [key for key in plain if plain[key] != before.get(key)] if type(plain) is dict else []
             cause = error if isinstance(error, DecodeError) else repr(error)
             remedy = f"assign a value that the class accepts to {', '.join(changed) or 'each field'}"
-            raise TypeError(f"{_REFUSAL}it would not load again: {cause}; {remedy}") from None
+            raise TypeError(f"{REFUSAL}it would not load again: {cause}; {remedy}") from None
 
     def _untouched(self, loaded: Loaded, writer: StateWriter, lost: set[Attribute]) -> set[Attribute]:
         """Those of the actor's own attributes that its constructor derives from the fields, and the call left alone."""

@@ -5,21 +5,20 @@ from __future__ import annotations
 import enum
 from collections import deque
 from collections.abc import Iterable, Mapping
-from datetime import datetime
 from typing import Any
 
-from .._payload import _models
-from .._payload._encoder import _LEAVES, DEPTH_MAX, _in_order, _is_plain, _key, _model_members, _write, to_plain
-from .._payload._faults import MismatchError
-from ._attributes import Layout, attributes, layout_of, loses_zone
-from ._state_proof import PROOF_DEPTH_MAX
+from ..._payload import _models
+from ..._payload._encoder import _LEAVES, DEPTH_MAX, _in_order, _is_plain, _key, _model_members, _write, to_plain
+from ..._payload._faults import MismatchError
+from .._attributes import Layout, attributes, layout_of, loses_zone
+from .._state_check import ABSENT, are_one_instant, deleted
+from .._state_proof import PROOF_DEPTH_MAX
+from ._graft import Sources
 from ._state_reader import takes_attributes
-from ._unknown_fields import Sources
 
 #: A record's class, and the name of an attribute.
 Attribute = tuple[Any, str]
 
-ABSENT: Any = object()
 _SAME_OBJECT: Any = object.__eq__
 
 
@@ -165,7 +164,7 @@ class StateWriter:
             self._compare_members(zip(range(len(left)), left, loaded, strict=True))
         elif kind is type(loaded) and kind.__eq__ is _SAME_OBJECT and not isinstance(left, enum.Enum):
             return  # a resource, such as a lock or a connection
-        elif left != loaded and not _are_one_instant(left, loaded):
+        elif left != loaded and not are_one_instant(left, loaded):
             if kind is type(loaded) or loaded is ABSENT:
                 raise MismatchError("it would load changed; declare it as a field that no validator changes")
             change = f"this {kind.__name__} would load as {type(loaded).__name__}"
@@ -206,14 +205,5 @@ class StateWriter:
                 self.lost.add((type(left), name))
 
 
-def deleted() -> MismatchError:
-    return MismatchError("it was deleted, and would load with its default; set it to None instead")
-
-
 def _are_sequences(left: Any, loaded: Any) -> bool:
     return isinstance(loaded, (list, tuple)) and type(left) is type(loaded)
-
-
-def _are_one_instant(left: Any, loaded: Any) -> bool:
-    """== is false across zones for the hour in which clocks change."""
-    return isinstance(left, datetime) and isinstance(loaded, datetime) and left.isoformat() == loaded.isoformat()
