@@ -114,7 +114,7 @@ def check_members(declared: Declared) -> None:
     cls = declared.cls
     for name, member in members_of(cls).items():
         function = member.fget if isinstance(member, property) else member
-        if isinstance(member, functools.cached_property) or isinstance(function, functools._lru_cache_wrapper):
+        if isinstance(member, functools.cached_property) or hasattr(function, "cache_clear"):
             raise TypeError(f"{name!r} is a cache, which is not stored; compute it at each use, or {TRANSIENT_REMEDY}")
         if isinstance(member, MUTABLE) and not (declared.layout.is_model or name[:2] == "__" or name in declared.names):
             if not _is_class_variable(_annotations.field_hints(cls).get(name)):
