@@ -131,6 +131,7 @@ TEST(StepVersion, TheGrammarIsThatOfTheClusterVersion) {
    json ) policy( rank<=200 [8] tags<=255 attempts_max>=1 backoff<=315360000000000000
    timeout<=315360000000000000 retention<=315360000000000000 ) + rights(
    [32] allow<=1024 [32] secrets<=255 [16] paths<=1024 ) )
+86:
 . ) caveat<=1024 [64] waits( wait_kind<=255 name<=1024 until )
 64: id attempt reason<=1024 delay<=315360000000000000
 17: retry_for<=315360000000000000 failed_retention<=315360000000000000
@@ -147,6 +148,7 @@ TEST(StepVersion, TheGrammarIsThatOfTheClusterVersion) {
    [8] tags<=255 attempts_max>=1 backoff<=315360000000000000 timeout<=315360000000000000
    retention<=315360000000000000 ) is_serial rights( [32] allow<=1024 [32]
    secrets<=255 [16] paths<=1024 )
+83: id name<=255 data<=65536 json
 . atomic + author( [16] tickets<=52 )
 11: node [256] tags<=255 workflow
 60:

@@ -212,6 +212,22 @@ class JobRights(Case):
             "/dev/shm",
         )
 
+    def test_what_a_job_makes_has_no_more_than_its_paths(self) -> None:
+        for team in ("shop", "payroll"):
+            (self.folder / team).mkdir()
+        shared = ["--network", "--allow=job:=heirs", f"--read={self.folder}", *PROGRAM]
+        self.worker("heirs", "--require-rights", "--concurrency=2", *shared)
+        self.assert_fails(self.shell("heirs", "true"), 1, "only jobs with rights")
+        rights = ["--allow=job:=heirs", USE_PROGRAM, f"--path={self.folder}/shop"]
+        submit = f"{ASPEN_INSIDE} job submit heirs --raw 'ls {self.folder}' --wait"
+        self.assertEqual(self.shell("heirs", submit, *rights).stdout.split(), [b"shop"])
+        child = json.loads(self.do("job", "get", "heirs/3", "-o", "json"))
+        self.assertEqual(child["rights"], "inherited")
+        self.assertIn(f"{self.folder}/shop", child["paths"])
+        schedule = f"{ASPEN_INSIDE} schedule set heirs --every 1h --path {self.folder}"
+        schedule += " 2>&1 | head -n1 >&2; false"
+        self.assert_fails(self.shell("heirs", schedule, *rights), 1, "the path")
+
     def test_a_job_gets_the_secrets_that_both_allow(self) -> None:
         if aspen("secret", "--help").returncode != 0:
             self.skipTest("the secrets layer is not built")

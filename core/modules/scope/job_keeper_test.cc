@@ -133,11 +133,12 @@ TEST_F(JobKeeperTest, AJobThatKillsItsWorkersUsesUpTheRestarts) {
   for (int i = 0; i < 2; ++i) {
     next(call(&jobs::Jobs::work, "k", {}).value());
     const auto row = jobs::board::row_key("k", jobs::board::Table::job, coord::sortable(i + 1));
-    const auto got = member_.with<daemon::Daemons, kv::GetReply>(
-        [&](daemon::Daemons& all, rt::Cx& cx) { return all.services().node.store->get(cx, {row}); });
-    const kv::LeaseId lease = codec::decode<jobs::board::JobRow>(got->record->value, "job")->worker.lease;
-    ASSERT_TRUE(member_.run(
-        {.kind = kv::Command::Kind::lease_revoke, .leases = {lease}, .keyspace = kv::Keyspace::system}));
+    ASSERT_TRUE(member_.with<daemon::Daemons>([&](daemon::Daemons& all, rt::Cx& cx) -> rt::Task<Result<>> {
+      module::SystemStore& store = *all.services().node.store;
+      ASPEN_CO_TRY(const kv::GetReply got, co_await store.get(cx, {row}));
+      const auto job = codec::decode<jobs::board::JobRow>(got.record.value().value, "job");
+      co_return co_await store.revoke_for_steps(cx, job.value().worker.lease);
+    }));
   }
   EXPECT_TRUE(eventually([&] { return !call(&Fleet::group, "line", 0)->failure.empty(); }));
 }

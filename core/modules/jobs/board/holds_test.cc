@@ -114,7 +114,7 @@ TEST(Answers, AnOldOneYieldsToANewOneAndTheJobsSizeFollows) {
     EXPECT_EQ(family.one(Ask{{1, "add"}}).first_id, number);
     const Change answer{{.kind = EntryKind::note, .turn = number, .value = {Bytes(10'000, 'r')}}, Answer()};
     EXPECT_FALSE(family.one(Advance{run, number - 1, {answer, answer}}).refusal);
-    EXPECT_EQ(count(request_key(1, number)), 1U);  // only the mail
+    EXPECT_EQ(count(answer_prefix(1) + sortable(number)), 1U);
     if (number == 2) family.advance(kAnswerTime);
   }
   EXPECT_EQ(count(answer_prefix(1)), 1U);
