@@ -72,7 +72,7 @@ func (f *stateField) differs(first, second reflect.Value) bool {
 }
 
 // A stateComparison finds where a value differs from what the next call would see. It ignores dependencies, fields
-// tagged json:"-", and nil against empty.
+// that a tag leaves out, and nil against empty.
 type stateComparison struct {
 	// visibleOnly leaves to a marshaler what only it can judge: unexported fields, and the precision of an instant.
 	visibleOnly bool
@@ -141,7 +141,7 @@ func (c *stateComparison) differsInFields(a, b reflect.Value) (string, bool) {
 	}
 	for i := 0; i < a.NumField(); i++ {
 		field := a.Type().Field(i)
-		if field.Tag.Get("json") == "-" || c.visibleOnly && !isVisible(field) {
+		if isLeftOut(field) || c.visibleOnly && !isVisible(field) {
 			continue
 		}
 		if path, found := c.differs(a.Field(i), b.Field(i)); found {

@@ -43,7 +43,7 @@ func (s sharedFields) find(a, b reflect.Value, depthLeft int) (shared bool) {
 	case reflect.Struct:
 		for i := 0; i < a.NumField(); i++ {
 			field := a.Type().Field(i)
-			ignored := field.Tag.Get("json") == "-" || !isVisible(field) && stateLayoutOf(field.Type).dependency
+			ignored := isLeftOut(field) || !isVisible(field) && stateLayoutOf(field.Type).dependency
 			if ignored {
 				continue
 			}
@@ -148,7 +148,7 @@ func (c *defaultsCopier) detachFields(record reflect.Value, outer copyPlace) {
 		place.shared, place.own = place.shared || shared, compared && !shared
 		place.hidden = place.hidden || !isVisible(field)
 		wanted := !place.hidden || !stateLayoutOf(field.Type).dependency && (place.inCustom || c.unstored && !place.shared)
-		if wanted && field.Tag.Get("json") != "-" {
+		if wanted && !isLeftOut(field) {
 			c.detach(exposed(record.Field(i)), place)
 		}
 	}

@@ -35,7 +35,8 @@ type ActorOptions struct {
 	partitions uint32
 }
 
-// An ActorFormat is an actor whose state is not the JSON of its exported fields.
+// An ActorFormat is an actor whose state is not the JSON of its exported fields. If it has OnLoad, equal states must
+// have equal snapshots.
 type ActorFormat interface {
 	Snapshot() ([]byte, error)
 	Restore(state []byte) error
@@ -59,7 +60,13 @@ type ActorHost struct {
 // The function create returns a pointer to a new struct, for each call. Callers reach those of its exported methods
 // that take a context.Context first and return (result, error) or error; AddItem also as "add_item" or "addItem". An
 // error or a panic leaves the state as it was. So does a call whose state would not load at all. For a value that would
-// change, such as data in an unexported field, see ActorOptions.LossyValues. A field tagged json:"-" lasts for one call.
+// change, see ActorOptions.LossyValues.
+//
+// With the defaults of 0.5, the state is the exported fields. Any other field needs the tag aspen:"transient", and is
+// not stored. A method OnLoad runs before each call, and rebuilds those fields. It may return an error, or have the form
+// OnLoad(context.Context) error. It must not change a stored field, and callers cannot reach it.
+//
+// With older defaults, a field tagged json:"-" lasts for one call, and data in an unexported field is a lossy value.
 func (a *Actors) Register(ctx context.Context, kind string, create func() any, options ...ActorOptions) (*ActorHost, error) {
 	return a.register(ctx, kind, create, lastOrZero(options), a.node.defaults)
 }
@@ -75,9 +82,14 @@ func (a *Actors) register(ctx context.Context, kind string, create func() any, o
 	if create == nil || reflect.ValueOf(create()).Kind() != reflect.Pointer {
 		return nil, localError(ErrInvalidArgument, "Register needs a function that returns a pointer to a new actor")
 	}
+	losses := newLossCheck("actor kind "+kind, o.LossyValues, release)
 	var names, timeouts []string
 	for class, i := reflect.TypeOf(create()), 0; i < class.NumMethod(); i++ {
-		if method := class.Method(i); isActorMethod(method.Type, 1) {
+		if method := class.Method(i); method.Name == "OnLoad" && losses.onlyDeclared {
+			if loadHookOf(create()) == nil {
+				return nil, localError(ErrInvalidArgument, "OnLoad must be func(), func() error or func(context.Context) error")
+			}
+		} else if isActorMethod(method.Type, 1) {
 			host.methods[method.Name] = method
 			// Bind also lowers letters beyond ASCII.
 			if bound := snakeCase(method.Name); foldedName(bound) != foldedName(method.Name) {
@@ -95,7 +107,7 @@ func (a *Actors) register(ctx context.Context, kind string, create func() any, o
 		return nil, localError(ErrInvalidArgument, "an actor needs an exported method that is "+actorMethodShape)
 	}
 	var err error
-	if host.class, err = newActorClass(create, newLossCheck("actor kind "+kind, o.LossyValues, release)); err != nil {
+	if host.class, err = newActorClass(create, losses); err != nil {
 		return nil, err
 	}
 	host.handle, err = apiActorRegister(ctx, a.node, kind, host.options.Version, true,
@@ -191,6 +203,9 @@ func (h *ActorHost) run(ctx context.Context, work, before apiActorWork) (reply, 
 	loaded, err := h.load(before)
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot load the state that version %d saved: %w", before.version, err)
+	}
+	if err := loaded.runLoadHook(ctx); err != nil {
+		return nil, nil, err
 	}
 	call := &ActorContext{Kind: h.kind, ID: work.actor, Timer: work.timer, Headers: work.headers, Key: work.key,
 		host: h.handle, work: work.id}

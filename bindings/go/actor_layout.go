@@ -23,6 +23,9 @@ type stateLayout struct {
 	names    memberNames  // of fields
 	unstored []stateField // unexported or shadowed, without json:"-", and no dependency
 	embedded []stateField // the pointers through which fields are reached
+
+	transient  []stateField
+	undeclared []stateField // neither stored nor transient
 }
 
 type stateField struct {
@@ -80,17 +83,24 @@ func (l *stateLayout) collect(record reflect.Type, path []int, outer map[reflect
 		field := record.Field(i)
 		field.Index = append(path[:len(path):len(path)], i)
 		switch inner := withoutPointer(field.Type); {
-		case field.Tag.Get("json") == "-" || field.Name == "_":
+		case field.Name == "_":
+		case isTransient(field):
+			l.transient = append(l.transient, stateField{StructField: field})
+		case isLeftOut(field):
+			l.undeclared = append(l.undeclared, stateField{StructField: field})
 		case !isVisible(field) || isFlattened(field) && outer[inner]:
 			l.addUnstored(field)
 		case isFlattened(field):
 			outer[inner] = true
-			unstored := len(l.unstored)
+			unstored, undeclared := len(l.unstored), len(l.undeclared)
 			promoted := l.collect(inner, field.Index, outer)
 			delete(outer, inner)
 			if len(promoted) == 0 { // such as a lock or a client, which is judged as a whole
-				l.unstored = l.unstored[:unstored]
-				l.addUnstored(field)
+				hasUndeclared := len(l.undeclared) > undeclared
+				l.unstored, l.undeclared = l.unstored[:unstored], l.undeclared[:undeclared]
+				if l.addUnstored(field); !hasUndeclared {
+					l.undeclared = l.undeclared[:undeclared]
+				}
 			} else if inner != field.Type {
 				l.embedded = append(l.embedded, stateField{StructField: field})
 			}
@@ -103,6 +113,9 @@ func (l *stateLayout) collect(record reflect.Type, path []int, outer map[reflect
 }
 
 func (l *stateLayout) addUnstored(field reflect.StructField) {
+	if field.Type.Size() > 0 {
+		l.undeclared = append(l.undeclared, stateField{StructField: field})
+	}
 	if !isDependency(field.Type, false, map[reflect.Type]bool{}) {
 		l.unstored = append(l.unstored, stateField{StructField: field})
 	}
@@ -134,6 +147,12 @@ func isShadowed(fields []stateField, i int) bool {
 		}
 	}
 	return false
+}
+
+func isTransient(field reflect.StructField) bool { return field.Tag.Get("aspen") == "transient" }
+
+func isLeftOut(field reflect.StructField) bool {
+	return field.Tag.Get("json") == "-" || isTransient(field)
 }
 
 func isVisible(field reflect.StructField) bool {

@@ -38,8 +38,12 @@ func newActorClass(create func() any, losses lossCheck) (*actorClass, error) {
 		return class, nil
 	}
 	class.singleton = class.shared.find(first, second, sharingDepthMax)
-	if fault := class.check(first, second, declaredField{}, &losses, sharingDepthMax); fault != nil {
-		return nil, fault.asError(ErrInvalidArgument, fmt.Sprintf("cannot store %s: ", first.Type()))
+	fault := checkDeclaration(first.Type(), losses.onlyDeclared, map[reflect.Type]bool{})
+	if fault == nil {
+		fault = class.check(first, second, declaredField{}, &losses, sharingDepthMax)
+	}
+	if fault != nil {
+		return nil, class.withRemedy(fault).asError(ErrInvalidArgument, fmt.Sprintf("cannot store %s: ", first.Type()))
 	}
 	losses.warn()
 	return class, nil
@@ -124,7 +128,7 @@ func (s *actorState) load(data []byte, keepUnknown bool) error {
 		s.stored.present = make([]bool, len(layout.fields))
 		fault = reader.readStruct(value, layout, &s.stored)
 		for i, field := range layout.fields {
-			if !s.stored.present[i] && field.omittable && len(field.Index) == 1 {
+			if !s.stored.present[i] && field.omittable && len(field.Index) == 1 && !s.class.losses.onlyDeclared {
 				emptyMap(field.in(value)) // earlier releases leave out a map whose defaults were all deleted
 			}
 		}
@@ -140,7 +144,8 @@ func (s *actorState) load(data []byte, keepUnknown bool) error {
 		s.stored.unknown = unknownToMarshaler(s.actor.Interface(), data)
 	} else if reader.unknown != nil {
 		if known, err := s.saveKnown(); err == nil { // otherwise the call's own save reports it
-			s.nested = &nestedFields{reader.unknown, jsonTree(data), jsonTree(known), s.class.losses.owner}
+			s.nested = &nestedFields{reader.unknown, jsonTree(data), jsonTree(known), s.class.losses.owner,
+				s.class.losses.onlyDeclared}
 		}
 	}
 	return nil
@@ -191,7 +196,7 @@ func (s *actorState) saveKnown() ([]byte, error) {
 		fault = s.checkAliases(&writer)
 	}
 	if fault != nil && (writer.lose(fault) != nil || !s.writePlainly(&writer)) {
-		return nil, fmt.Errorf("cannot store the state: %w", withPath(fault))
+		return nil, fmt.Errorf("cannot store the state: %w", withPath(s.class.withRemedy(fault)))
 	}
 	writer.losses.warn()
 	if len(s.stored.unknown) == 0 {
@@ -234,9 +239,10 @@ func (s *actorState) write(w *stateWriter) *FieldError {
 }
 
 // writePlainly replaces the output of a writer that has failed with that of encoding/json, and reports whether it loads.
+// It is not for declared state, because encoding/json writes transient fields and drops undeclared ones.
 func (s *actorState) writePlainly(w *stateWriter) bool {
 	w.out = w.out[:0]
-	return w.marshal(s.actor.Interface()) == nil && s.class.newState().load(w.out, false) == nil
+	return !s.class.losses.onlyDeclared && w.marshal(s.actor.Interface()) == nil && s.class.newState().load(w.out, false) == nil
 }
 
 // checkCustom loads what an actor's own marshaler wrote. An unexported field is lost if it is back at its default.
@@ -245,7 +251,11 @@ func (s *actorState) checkCustom(w *stateWriter, layout *stateLayout) *FieldErro
 	if fault := w.checkReload(value, w.out, loaded); fault != nil {
 		return fault
 	}
-	for _, field := range layout.unstored {
+	unstored := layout.unstored
+	if w.losses.onlyDeclared {
+		unstored = layout.undeclared
+	}
+	for _, field := range unstored {
 		if field.differs(value, loaded) && !field.differs(loaded, s.defaults) && !isProtobuf(value.Type()) {
 			loss := &FieldError{"." + field.Name, "the marshaler leaves it out, so its value would be lost; write it, " + tagItRemedy}
 			if fault := w.losses.note(declaredField{value.Type(), field.Name}, loss); fault != nil {

@@ -5,18 +5,19 @@ package aspen
 import (
 	"bytes"
 	"encoding/json"
-	"log"
+	"fmt"
 	"reflect"
 )
 
 // nestedFields keeps the stored fields of nested structs that only other code of the same version declares, as during
-// a rolling deploy. A struct has no identity, so they stay at their place. In a list they stay with an equal item,
-// or else with a similar one at the same index.
+// a rolling deploy. A struct has no identity, so they stay at their place.
 type nestedFields struct {
 	names  map[string]bool
 	stored any
 	known  any // what this code would have saved before the call
 	owner  string
+
+	onlyDeclared bool
 }
 
 // Requires: valid JSON.
@@ -34,10 +35,13 @@ func treeText(tree any) string {
 
 func (n *nestedFields) addTo(state []byte, class reflect.Type) ([]byte, error) {
 	saved := jsonTree(state)
-	// Never an error: a right program may mean either a changed item or another one.
-	if _, name := n.graft(n.stored, n.known, saved); name != "" && isFirstWarning(lossWarning{n.owner, declaredField{class, name}}) {
-		log.Printf("aspen: %s: a changed item of a list may have lost the undeclared field %q, or a new item may have inherited it; "+
-			"declare the field, or raise the kind's version to remove it", n.owner, name)
+	_, doubtful := n.graft(n.stored, n.known, saved)
+	if doubtful != "" && n.onlyDeclared {
+		return nil, fmt.Errorf("cannot store the state: an item of a list has the undeclared field %q, and was changed, moved or removed; "+
+			"declare the field, or raise the kind's version to remove it", doubtful)
+	}
+	if doubtful != "" {
+		n.warnOfGuess(class, doubtful)
 	}
 	return json.Marshal(saved)
 }
@@ -47,7 +51,10 @@ func (n *nestedFields) graft(stored, known, saved any) (added, doubtful string) 
 	if items, isList := stored.([]any); isList {
 		before, _ := known.([]any)
 		after, _ := saved.([]any)
-		return n.graftItems(items, before, after)
+		if n.onlyDeclared {
+			return n.graftItems(items, before, after)
+		}
+		return n.graftSimilarItems(items, before, after)
 	}
 	members, _ := stored.(map[string]any)
 	before, _ := known.(map[string]any)
@@ -78,72 +85,15 @@ func spellingIn(members map[string]any, name string) (string, bool) {
 	return "", false
 }
 
+// graftItems keeps the unknown fields of each item that is unchanged at its index. Those of another are in doubt.
 func (n *nestedFields) graftItems(stored, before, after []any) (added, doubtful string) {
-	unmatched := map[string][]int{}
-	for i := 0; i < len(before) && i < len(stored); i++ {
-		text := treeText(before[i])
-		unmatched[text] = append(unmatched[text], i)
-	}
-	changed := map[int]any{}
-	for i, item := range after {
-		text := treeText(item)
-		places := unmatched[text]
-		if len(places) == 0 {
-			changed[i] = item
-			continue
-		}
-		one, _ := n.graft(stored[places[0]], before[places[0]], item)
-		added, unmatched[text] = statedOr(added, one), places[1:]
-	}
-	// Without a new item, which may be a changed one, the unmatched items were removed.
-	if len(changed) == 0 {
-		return added, ""
-	}
-	counts := map[itemTrait]int{}
-	for _, item := range before {
-		for trait := range traitsOf(item) {
-			counts[trait]++
+	for i := 0; i < len(stored) && i < len(before) && len(after) > 0; i++ {
+		if i < len(after) && reflect.DeepEqual(before[i], after[i]) {
+			one, _ := n.graft(stored[i], before[i], after[i])
+			added = statedOr(added, one)
+		} else if lost, _ := n.graft(stored[i], before[i], jsonTree([]byte(treeText(before[i])))); lost != "" {
+			return added, lost
 		}
 	}
-	for text, places := range unmatched {
-		for _, i := range places {
-			heir := changed[i]
-			if !sharesUniqueTrait(before[i], heir, counts) {
-				heir = jsonTree([]byte(text)) // only to learn what is dropped
-			}
-			one, other := n.graft(stored[i], before[i], heir)
-			doubtful = statedOr(doubtful, statedOr(one, other))
-		}
-	}
-	return added, doubtful
-}
-
-// An itemTrait is a member that could identify an item of a list.
-type itemTrait struct {
-	name  string
-	value any
-}
-
-func traitsOf(item any) map[itemTrait]bool {
-	members, _ := item.(map[string]any)
-	traits := map[itemTrait]bool{}
-	for name, value := range members {
-		switch value.(type) {
-		case string, json.Number:
-			if value != "" && value != json.Number("0") {
-				traits[itemTrait{name, value}] = true
-			}
-		}
-	}
-	return traits
-}
-
-func sharesUniqueTrait(before, after any, counts map[itemTrait]int) bool {
-	kept := traitsOf(after)
-	for trait := range traitsOf(before) {
-		if kept[trait] && counts[trait] == 1 {
-			return true
-		}
-	}
-	return false
+	return added, ""
 }

@@ -129,7 +129,7 @@ func appendJSONText(out []byte, text string) []byte {
 
 func (w *stateWriter) writePointer(pointer, base reflect.Value) *FieldError {
 	start, target := len(w.out), stateLayoutOf(pointer.Type().Elem())
-	if target.opaque() && base.IsValid() && isSameReference(pointer, base) { // a dependency in an exported field
+	if target.opaque() && !w.losses.onlyDeclared && base.IsValid() && isSameReference(pointer, base) { // a dependency in an exported field
 		w.out = append(w.out, "{}"...)
 		return nil
 	}
@@ -150,13 +150,17 @@ func (w *stateWriter) writeInterface(inner, base reflect.Value, open bool) *Fiel
 		open = false
 	}
 	switch inner.Interface().(type) {
-	case bool, string, json.Number, float32, float64, int, int8, int16, int32, int64, uint, uint8, uint16, uint32, uint64:
+	case bool, string, json.Number:
 		if open {
 			return w.writeScalar(inner)
 		}
+	case float32, float64, int, int8, int16, int32, int64, uint, uint8, uint16, uint32, uint64:
+		if open {
+			return w.writeUntypedNumber(inner)
+		}
 	case *big.Int:
 		if open && !inner.IsNil() {
-			return w.marshal(inner.Interface())
+			return w.writeUntypedNumber(inner)
 		}
 	case []any, map[string]any:
 		if open && !inner.IsNil() {
@@ -169,6 +173,19 @@ func (w *stateWriter) writeInterface(inner, base reflect.Value, open bool) *Fiel
 		return loss
 	}
 	return w.marshal(inner.Interface())
+}
+
+func (w *stateWriter) writeUntypedNumber(number reflect.Value) *FieldError {
+	if w.losses.onlyDeclared {
+		const fault = "this %s would come back as a json.Number; store a json.Number, or declare a number type or json.RawMessage"
+		if refused := w.lose(&FieldError{Fault: fmt.Sprintf(fault, number.Type())}); refused != nil {
+			return refused
+		}
+	}
+	if number.Kind() == reflect.Pointer {
+		return w.marshal(number.Interface())
+	}
+	return w.writeScalar(number)
 }
 
 // writeCustom writes a type that has a marshaler or an unmarshaler, and tries whether it loads again.
@@ -194,6 +211,9 @@ func (w *stateWriter) writeCustom(value, base reflect.Value) *FieldError {
 
 // writeStruct also writes a zero field for which wanted, if given, is true.
 func (w *stateWriter) writeStruct(record, base reflect.Value, layout *stateLayout, wanted []bool) *FieldError {
+	if fault := checkTags(record.Type(), layout, w.losses.onlyDeclared); fault != nil { // it may be in an interface
+		return fault
+	}
 	if fault := w.losses.checkUnstored(record, base, layout); fault != nil {
 		return fault
 	}

@@ -104,8 +104,9 @@ func (j *Jobs) workflow(ctx context.Context, kind string, o JobWorkerOptions, re
 		if losses.isPartial && !attempt.ordered {
 			losses.refuses = false // release 0.3 let a run of 0.2 finish
 		}
-		skips := statedOr(o.BadSignals, defaultsOf(attempt.defaults).badSignals) == "skip"
-		return runWorkflow(ctx, attempt, &abandoned, runRules{losses, skips}, handler)
+		defaults := defaultsOf(attempt.defaults)
+		skips := statedOr(o.BadSignals, defaults.badSignals) == "skip"
+		return runWorkflow(ctx, attempt, &abandoned, runRules{losses, skips, defaults.races == "inferred"}, handler)
 	})
 }
 

@@ -17,8 +17,9 @@ type lossCheck struct {
 	refuses bool
 	found   map[declaredField]string // the warnings
 
-	isPartial bool   // it does not apply to aliases, checkpoints and unordered runs
-	hint      string // for a program that has chosen neither the option nor a release
+	onlyDeclared bool   // of an actor: actor_state is "declared"
+	isPartial    bool   // it does not apply to aliases, checkpoints and unordered runs
+	hint         string // for a program that has chosen neither the option nor a release
 }
 
 // A declaredField has no map keys or indexes, so a program has few of them. The zero value is the whole value.
@@ -45,6 +46,7 @@ func checkLossyValues(option string) error {
 func newLossCheck(owner, option, release string) lossCheck {
 	defaults := defaultsOf(release)
 	check := lossCheck{owner: owner, refuses: statedOr(option, defaults.lossyValues) == "refuse"}
+	check.onlyDeclared = defaults.actorState == "declared"
 	check.isPartial = option == "" && defaults.lossChecks != "all"
 	if option == "" && release == "" {
 		check.hint = ". Set ASPEN_DEFAULTS=0.3 for the result of that release, or name the program's release"

@@ -29,12 +29,13 @@ type Workflow struct {
 	branch    uint32    // rootBranch for the handler's
 	waiters   []*waiter // more than one only if calls overlap
 	cancelled bool      // until a wait has ended with an error
+	received  *command  // the signal that this branch handles, or that its parent handled when it began
 }
 
 // Sleep waits for duration. If nothing else is running it returns ErrSuspended, which frees the worker. After duration
 // any worker runs the handler again, and there Sleep returns nil.
 func (w *Workflow) Sleep(duration time.Duration) error {
-	return w.perform(sleepCommand(duration, callerPlace())).err
+	return w.perform(sleepCommand(duration, w.callerPlace())).err
 }
 
 func sleepCommand(duration time.Duration, place string) *command {
@@ -47,15 +48,19 @@ func sleepCommand(duration time.Duration, place string) *command {
 // Wait waits for the next signal name, like Sleep, and stores its value as Body.Decode does; a nil into discards it. A
 // signal that does not fit into is passed over. After timeout, unless that is 0, it returns ErrDeadlineExceeded.
 func (w *Workflow) Wait(name string, timeout time.Duration, into any) error {
-	if timeout < 0 {
-		timeout = time.Nanosecond
-	}
-	wait := &command{kind: apiJobsCommandWait, name: name, duration: timeout, place: callerPlace()}
+	wait := &command{kind: apiJobsCommandWait, name: name, duration: waitLimit(timeout), place: w.callerPlace()}
 	if into != nil && checkPointer(into) == nil {
 		// A copy, so that a refused signal leaves nothing in into.
 		wait.accept = func(body Body) error { return body.Decode(deepCopy(into)) }
 	}
 	return w.perform(wait).store(into)
+}
+
+func waitLimit(timeout time.Duration) time.Duration {
+	if timeout < 0 {
+		return time.Nanosecond
+	}
+	return timeout
 }
 
 func childCommand(as int32, kind string, payload any, options *JobOptions, place string) *command {
@@ -67,19 +72,19 @@ func childCommand(as int32, kind string, payload any, options *JobOptions, place
 // Start submits a child job, once, and returns its id. The child is cancelled if this workflow ends first.
 func (w *Workflow) Start(kind string, payload any, options ...JobOptions) (string, error) {
 	o := lastOrZero(options)
-	started := w.perform(childCommand(apiJobsCommandStart, kind, payload, &o, callerPlace()))
+	started := w.perform(childCommand(apiJobsCommandStart, kind, payload, &o, w.callerPlace()))
 	return string(started.value.Data), started.err
 }
 
 // Join stores the result of a child, as Wait stores a signal. Errors: ErrRemote if it failed or was cancelled.
 func (w *Workflow) Join(child string, into any) error {
-	return w.perform(&command{kind: apiJobsCommandJoin, name: child, place: callerPlace()}).store(into)
+	return w.perform(&command{kind: apiJobsCommandJoin, name: child, place: w.callerPlace()}).store(into)
 }
 
 // Child starts a child job and joins it.
 func (w *Workflow) Child(kind string, payload, into any, options ...JobOptions) error {
 	o := lastOrZero(options)
-	return w.perform(childCommand(apiJobsCommandChild, kind, payload, &o, callerPlace())).store(into)
+	return w.perform(childCommand(apiJobsCommandChild, kind, payload, &o, w.callerPlace())).store(into)
 }
 
 // ChildOptions are the options of ChildWith and ChildOf.
@@ -93,7 +98,7 @@ type ChildOptions[T any] struct {
 
 // ChildWith is Workflow.Child with a compensation, for a result of type T, which is checked as Decode does.
 func ChildWith[T any](flow *Workflow, kind string, payload any, options ...ChildOptions[T]) (T, error) {
-	return valueOf(flow.perform(typedChild(kind, payload, lastOrZero(options), callerPlace())), decodeReceived[T])
+	return valueOf(flow.perform(typedChild(kind, payload, lastOrZero(options), flow.callerPlace())), decodeReceived[T])
 }
 
 func typedChild[T any](kind string, payload any, o ChildOptions[T], place string) *command {
@@ -118,7 +123,7 @@ func (w *Workflow) Defer(name string, compensate func(context.Context) error) er
 	if compensate == nil {
 		return localError(ErrInvalidArgument, "the compensation is nil")
 	}
-	return w.post(&command{kind: apiJobsCommandDefer, name: name, place: callerPlace(),
+	return w.post(&command{kind: apiJobsCommandDefer, name: name, place: w.callerPlace(),
 		compensate: func(ctx context.Context, _ Body) error { return compensate(ctx) }})
 }
 
@@ -135,7 +140,7 @@ func (w *Workflow) Actor(kind, id string) WorkflowActor { return WorkflowActor{w
 func (a WorkflowActor) Call(method string, into any, args ...any) error {
 	params, err := encodeArguments(args)
 	reply := a.flow.perform(&command{kind: apiJobsCommandCall, name: method, target: a.kind, id: a.id,
-		data: Body{params, true}, invalid: err, place: callerPlace()})
+		data: Body{params, true}, invalid: err, place: a.flow.callerPlace()})
 	if reply.value.JSON = true; len(reply.value.Data) == 0 {
 		reply.value.Data = []byte("null")
 	}
@@ -144,26 +149,29 @@ func (a WorkflowActor) Call(method string, into any, args ...any) error {
 
 // Signal is Job.Signal for the workflow with that id. It sends the signal once.
 func (w *Workflow) Signal(id, name string, value any) error {
-	send := &command{kind: apiJobsCommandSend, name: name, target: id, place: callerPlace()}
+	send := &command{kind: apiJobsCommandSend, name: name, target: id, place: w.callerPlace()}
 	send.data, send.invalid = encodeJobValue(value)
 	return w.perform(send).err
 }
 
 // CloseSignals refuses further signals. From then on, a wait returns ErrDeadlineExceeded if no signal is left.
+// Outside a handler of On, it returns when those handlers have had the signals that were left.
 func (w *Workflow) CloseSignals() error {
-	return w.perform(&command{kind: apiJobsCommandCloseSignals, place: callerPlace()}).err
+	w.run.mu.Lock()
+	defer w.run.mu.Unlock()
+	return w.closeSignals("", w.callerPlace())
 }
 
 // Set publishes a value, which Job.Get reads. It does not wait.
 func (w *Workflow) Set(name string, value any) error {
-	set := &command{kind: apiJobsCommandSet, name: name, place: callerPlace()}
+	set := &command{kind: apiJobsCommandSet, name: name, place: w.callerPlace()}
 	set.data, set.invalid = encodeJobValue(value)
 	return w.post(set)
 }
 
 // Version returns false for runs that passed this point before the code had this call, and true for all others.
 func (w *Workflow) Version(name string) (bool, error) {
-	answer := w.perform(&command{kind: apiJobsCommandVersion, name: name, place: callerPlace()})
+	answer := w.perform(&command{kind: apiJobsCommandVersion, name: name, place: w.callerPlace()})
 	return string(answer.value.Data) == "true", answer.err
 }
 
@@ -174,9 +182,14 @@ func (w *Workflow) Renamed(former, name string) {
 
 // ContinueAsNew starts the workflow again, under its id, with payload and no steps. Unreceived signals stay. It
 // returns ErrSuspended or another error, which the handler must return.
+//
+// Handlers of On that are running finish first, and payload is encoded after that. So pass a pointer to their state.
 func (w *Workflow) ContinueAsNew(payload any) error {
-	next := &command{kind: apiJobsCommandContinueAsNew, place: callerPlace()}
+	next := &command{kind: apiJobsCommandContinueAsNew, place: w.callerPlace()}
 	next.data, next.invalid = encodeJobValue(payload)
+	if next.invalid == nil && w.finishHandlers() {
+		next.data, next.invalid = encodeJobValue(payload)
+	}
 	if err := w.perform(next).err; err != nil {
 		return err
 	}

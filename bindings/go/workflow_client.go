@@ -26,6 +26,21 @@ func (j *Job) Signal(ctx context.Context, name string, value any) error {
 	return apiJobsSignal(ctx, j.node, j.ID, name, body.Data, body.JSON)
 }
 
+// Request sends a signal, waits for its handler, and stores the handler's result as Body.Decode does; a nil into discards
+// it. After ctx has ended, the handler may still run. Errors: those of Signal, ErrRemote if the signal is refused,
+// ErrCancelled if the job ends without an answer.
+func (j *Job) Request(ctx context.Context, name string, value, into any) error {
+	body, err := encodeJobValue(value)
+	if err != nil {
+		return err
+	}
+	answer, err := apiJobsSendRequest(asWaiter(ctx), j.node, j.ID, name, body.Data, body.JSON)
+	if err != nil || into == nil {
+		return err
+	}
+	return Body{answer.data, answer.json}.Decode(into)
+}
+
 // History returns the steps, signals, sleeps, children and attempts of the job's current run, oldest first.
 func (j *Job) History(ctx context.Context) ([]JobEvent, error) {
 	events, err := apiJobsHistory(ctx, j.node, j.ID)

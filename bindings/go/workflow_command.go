@@ -5,9 +5,7 @@ package aspen
 import (
 	"context"
 	"fmt"
-	"runtime"
 	"strings"
-	"sync"
 	"time"
 )
 
@@ -51,26 +49,14 @@ type command struct {
 
 	// The run's mutex guards the rest.
 	outcome
-	number    uint64
+	number    uint64 // among the commands, or among the branches
 	ended     uint64 // its place among the run's outcomes, from 1
 	withdrawn bool
 	waiters   []*waiter
 	lastTry   *stepTry
-}
-
-var callerPlaces sync.Map // by program counter
-
-// callerPlace is the file and line that called its caller.
-func callerPlace() string {
-	var counter [1]uintptr
-	runtime.Callers(3, counter[:])
-	place, known := callerPlaces.Load(counter)
-	if !known {
-		frame, _ := runtime.CallersFrames([]uintptr{counter[0]}).Next()
-		place = fmt.Sprintf("%s:%d", frame.File, frame.Line)
-		callerPlaces.Store(counter, place)
-	}
-	return place.(string)
+	isRequest bool // the signal that it has received
+	handling  bool // a handler has its signal, and has not ended
+	observed  bool // the program has got the branch's error, or has cancelled it in time
 }
 
 // post issues a command without waiting. If it cannot be issued, it has ended with the error.
@@ -109,6 +95,16 @@ func (w *Workflow) performAll(commands []*command) []outcome {
 }
 
 // Requires: the run's mutex, as for all that follows.
+func (w *Workflow) performLocked(c *command) error {
+	if err := w.issue(c); err != nil {
+		return err
+	}
+	if err := w.await([]*command{c}, 1); err != nil {
+		return err
+	}
+	return c.err
+}
+
 func (w *Workflow) issue(c *command) error {
 	r := w.run
 	err := c.invalid
@@ -157,6 +153,7 @@ func (w *Workflow) send(c *command, number uint64) error {
 // deliver ends a command, and makes ready the calls that need no other.
 func (r *workflowRun) deliver(c *command, result outcome) {
 	r.outcomes++
+	r.checked = 0
 	c.outcome, c.ended = result, r.outcomes
 	for _, call := range c.waiters {
 		if call.missing--; call.missing == 0 {
@@ -169,6 +166,24 @@ func (r *workflowRun) deliver(c *command, result outcome) {
 func (r *workflowRun) change(c *command, change int32, reason string) {
 	if r.stopped == nil {
 		_ = apiJobsWorkerChange(r.attempt.handle, r.attempt.token, c.number, change, reason)
+	}
+}
+
+// endBranch delivers a branch's outcome, and reports a failure. A panic also ends the function.
+func (r *workflowRun) endBranch(c *command, err error) {
+	r.deliver(c, outcome{err: err})
+	if crashed, ok := err.(*crash); ok {
+		r.end(crashed)
+	} else if err != nil && !c.observed && !wraps(err, ErrSuspended) {
+		r.change(c, apiJobsChangeFailBranch, storedText(fmt.Sprint(err)))
+	}
+}
+
+// observe takes back the report of a failed branch, whose error the program gets.
+func (r *workflowRun) observe(c *command) {
+	if c.branch != nil && c.err != nil && !c.observed {
+		c.observed = true
+		r.change(c, apiJobsChangeAwaitBranch, "")
 	}
 }
 
@@ -190,7 +205,7 @@ func (r *workflowRun) cancel(c *command) {
 		r.setWithdrawn(c, false)
 		r.change(c, apiJobsChangeCancel, "")
 	case !c.branch.cancelled: // which also ends a cycle of branches
-		c.branch.cancelled = true
+		c.branch.cancelled, c.observed = true, true
 		for _, call := range c.branch.waiters {
 			r.cancelAwaited(call)
 		}

@@ -35,39 +35,51 @@ func hold[T any](flow *Workflow, c *command, decode func(Body) (T, error)) *Hand
 
 // StepOf starts a step as StepWith does, and does not wait for it.
 func StepOf[T any](flow *Workflow, name string, run func(context.Context) (T, error), options ...StepOptions[T]) *Handle[T] {
-	return hold(flow, stepCommand(flow, name, run, lastOrZero(options), callerPlace()), decodeRecorded[T])
+	return hold(flow, stepCommand(flow, name, run, lastOrZero(options), flow.callerPlace()), decodeRecorded[T])
 }
 
 // ChildOf starts a child as ChildWith does, and does not wait for it.
 func ChildOf[T any](flow *Workflow, kind string, payload any, options ...ChildOptions[T]) *Handle[T] {
-	return hold(flow, typedChild(kind, payload, lastOrZero(options), callerPlace()), decodeReceived[T])
+	return hold(flow, typedChild(kind, payload, lastOrZero(options), flow.callerPlace()), decodeReceived[T])
 }
 
 // SignalOf begins to wait for the next signal name. One that does not fit T, as Decode checks it, is passed over.
 func SignalOf[T any](flow *Workflow, name string) *Handle[T] {
-	accept := func(body Body) error {
-		_, err := decodeBody[T](body)
-		return err
-	}
-	return hold(flow, &command{kind: apiJobsCommandWait, name: name, accept: accept, place: callerPlace()}, decodeReceived[T])
+	wait := &command{kind: apiJobsCommandWait, name: name, accept: checkSignal[T], place: flow.callerPlace()}
+	return hold(flow, wait, decodeReceived[T])
+}
+
+func checkSignal[T any](body Body) error {
+	_, err := decodeBody[T](body)
+	return err
 }
 
 // Timer returns a handle that ends after duration.
 func (w *Workflow) Timer(duration time.Duration) *Handle[struct{}] {
-	return hold(w, sleepCommand(duration, callerPlace()), func(Body) (struct{}, error) { return struct{}{}, nil })
+	return hold(w, sleepCommand(duration, w.callerPlace()), func(Body) (struct{}, error) { return struct{}{}, nil })
 }
 
 // Spawn starts a branch: a goroutine that calls run with its own Workflow. One branch runs at a time, until it waits,
 // and their order is the same in every replay. So branches can share variables without locks, but must not wait for
 // each other except through handles. Only steps run in parallel.
 //
-// The branch begins when its caller next waits. It is unwound with ErrSuspended if the handler returns first. Errors:
-// ErrLimitExceeded beyond 10,000 live branches.
+// The branch begins when its caller next waits. It is unwound with ErrSuspended if the handler returns first. An error
+// that neither Result nor Select returns shows in the job's log. With the defaults of 0.5, it also pauses the run at
+// its end. Errors: ErrLimitExceeded beyond 10,000 live branches.
 func Spawn[T any](flow *Workflow, run func(branch *Workflow) (T, error)) *Handle[T] {
 	var value T
-	r, c := flow.run, &command{}
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	flow.run.mu.Lock()
+	defer flow.run.mu.Unlock()
+	c := flow.run.beginBranch(func(branch *Workflow) (err error) {
+		value, err = run(branch)
+		return err
+	})
+	return &Handle[T]{flow, c, func(Body) (T, error) { return value, nil }}
+}
+
+// beginBranch returns a command that ends with the branch. Requires: the mutex.
+func (r *workflowRun) beginBranch(run func(*Workflow) error) *command {
+	c := &command{}
 	switch {
 	case r.stopped != nil:
 		r.deliver(c, outcome{err: r.stopped})
@@ -75,17 +87,10 @@ func Spawn[T any](flow *Workflow, run func(branch *Workflow) (T, error)) *Handle
 		r.deliver(c, outcome{err: localError(ErrLimitExceeded,
 			fmt.Sprintf("a workflow has at most %d live branches; wait for some before you spawn more", liveBranchesMax))})
 	default:
-		c.branch = r.spawn(func(branch *Workflow) (err error) {
-			value, err = run(branch)
-			return err
-		}, func(err error) {
-			r.deliver(c, outcome{err: err})
-			if crashed, ok := err.(*crash); ok {
-				r.end(crashed)
-			}
-		})
+		c.branch = r.spawn(run, func(err error) { r.endBranch(c, err) })
+		c.number, c.branch.received = uint64(c.branch.branch), r.current.received
 	}
-	return &Handle[T]{flow, c, func(Body) (T, error) { return value, nil }}
+	return c
 }
 
 func (h *Handle[T]) held() (*workflowRun, *command) { return h.flow.run, h.command }
@@ -98,6 +103,7 @@ func (h *Handle[T]) Result() (T, error) {
 	if c.ended == 0 {
 		stopped = r.current.await([]*command{c}, 1)
 	}
+	r.observe(c)
 	result := c.outcome
 	r.mu.Unlock()
 	if stopped != nil {
@@ -126,8 +132,9 @@ func (h *Handle[T]) Cancel() {
 // Select waits for the handle that ends first, and returns its index and its error. The handle's Result has the value.
 // The index is -1 if none has ended, as with ErrSuspended.
 //
-// The other handles are withdrawn until they are awaited or selected again: a wait takes no signal, and a step is not
-// tried again. A timer keeps its deadline, so it can bound a loop of selects. Children and branches go on.
+// The other waits are withdrawn until they are awaited or selected again, so they take no signal. A timer keeps its
+// deadline, so it can bound a loop of selects. Children and branches go on. With the defaults of 0.5, steps go on too.
+// With older ones, a withdrawn step is not tried again.
 func (w *Workflow) Select(handles ...AnyHandle) (int, error) {
 	if len(handles) == 0 {
 		return -1, localError(ErrInvalidArgument, "Select needs a handle")
@@ -155,6 +162,7 @@ func (w *Workflow) Select(handles ...AnyHandle) (int, error) {
 		}
 	}
 	first := firstEnded(commands)
+	w.run.observe(commands[first])
 	return first, commands[first].err
 }
 

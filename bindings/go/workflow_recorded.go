@@ -15,7 +15,7 @@ func recordedValue[T any](flow *Workflow, name string, read func() (T, error), p
 
 // Now returns the time in UTC, to a millisecond. It is recorded as a step, so a replay gets the same.
 func (w *Workflow) Now() (time.Time, error) {
-	ms, err := recordedValue(w, "aspen.now", func() (int64, error) { return time.Now().UnixMilli(), nil }, callerPlace())
+	ms, err := recordedValue(w, "aspen.now", func() (int64, error) { return time.Now().UnixMilli(), nil }, w.callerPlace())
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -28,7 +28,7 @@ func (w *Workflow) Random() (float64, error) {
 		var bits [8]byte
 		_, err := rand.Read(bits[:])
 		return float64(binary.BigEndian.Uint64(bits[:])>>11) / (1 << 53), err
-	}, callerPlace())
+	}, w.callerPlace())
 }
 
 // UUID returns the text of a random UUID, which is recorded as a step.
@@ -38,5 +38,5 @@ func (w *Workflow) UUID() (string, error) {
 		_, err := rand.Read(id[:])
 		id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80 // version 4 of RFC 9562
 		return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:]), err
-	}, callerPlace())
+	}, w.callerPlace())
 }

@@ -13,6 +13,7 @@ import (
 type runRules struct {
 	losses          lossCheck
 	skipsBadSignals bool
+	readsStacks     bool
 }
 
 const (
@@ -42,6 +43,10 @@ type workflowRun struct {
 	stopped  error  // what all calls return once the function has ended, or while it is unwound
 	failure  error  // of the attempt, in place of the handler's own outcome
 	repeated *crash // the last one that a call repeated
+
+	handlers   signalHandlers
+	conditions []*command // that calls wait for, the oldest first
+	checked    int        // conditions that were found false since the last outcome
 }
 
 // runWorkflow calls handler as the first branch, and returns when the engine says to leave.
@@ -54,6 +59,9 @@ func runWorkflow(ctx context.Context, attempt *JobAttempt, abandoned *atomic.Int
 	go r.drive()
 	r.guard(func() error {
 		value, err := handler(ctx, root)
+		if err == nil {
+			err = root.drainHandlers()
+		}
 		if err == nil {
 			result, err = encodeJobValue(value)
 		}
@@ -159,6 +167,7 @@ func (r *workflowRun) act(c *command, action apiJobsAction) {
 		r.compensate(c, action)
 	case c.ended != 0 || r.refuses(c, action):
 	default:
+		c.isRequest = action.number != 0
 		r.deliver(c, outcomeOf(c, action))
 		if crashed, ok := c.err.(*crash); ok && c.held { // nothing may ever wait for its handle
 			r.end(crashed)
@@ -207,7 +216,7 @@ func (r *workflowRun) refuses(c *command, action apiJobsAction) bool {
 
 func (r *workflowRun) compensate(c *command, action apiJobsAction) {
 	r.unwind(ErrSuspended)
-	r.stopped = nil
+	r.stopped, r.handlers = nil, signalHandlers{}
 	ctx := withStep(r.ctx, action)
 	r.spawn(func(*Workflow) error { return c.compensate(ctx, Body{action.data, action.json}) }, r.end)
 }

@@ -43,7 +43,7 @@ func (w *Workflow) await(commands []*command, count int) error {
 	call.inline = len(commands) == 1 && !commands[0].held && commands[0].options == nil
 	call.sleep()
 	for _, c := range commands {
-		c.waiters = withoutWaiter(c.waiters, call)
+		c.waiters = without(c.waiters, call)
 		w.cancelled = w.cancelled && c.err == nil
 	}
 	return call.stopped
@@ -71,19 +71,19 @@ func (call *waiter) sleep() {
 	}
 }
 
-func withoutWaiter(calls []*waiter, call *waiter) []*waiter {
-	for i := range calls {
-		if calls[i] == call {
-			return append(calls[:i], calls[i+1:]...)
+func without[T comparable](items []T, item T) []T {
+	for i := range items {
+		if items[i] == item {
+			return append(items[:i], items[i+1:]...)
 		}
 	}
-	return calls
+	return items
 }
 
 func (r *workflowRun) wake(call *waiter) {
 	if r.parked[call] {
 		delete(r.parked, call)
-		call.flow.waiters = withoutWaiter(call.flow.waiters, call)
+		call.flow.waiters = without(call.flow.waiters, call)
 		call.inline, call.stopped, r.current = false, r.stopped, call.flow
 		call.wake <- struct{}{}
 	}
@@ -97,11 +97,23 @@ func (r *workflowRun) waitUntilParked() {
 
 // settle runs the ready branches until all are parked. After the function's end they stay parked, because their
 // running steps may still need what their deferred calls would release.
+//
+// When none is ready, it lets each call of Condition check its predicate.
 func (r *workflowRun) settle() {
-	for r.waitUntilParked(); r.stopped == nil && len(r.ready) > 0; r.waitUntilParked() {
-		next := r.ready[0]
-		r.ready = r.ready[1:]
-		r.wake(next)
+	for r.waitUntilParked(); r.stopped == nil; r.waitUntilParked() {
+		switch {
+		case len(r.ready) > 0:
+			next := r.ready[0]
+			r.ready = r.ready[1:]
+			r.wake(next)
+		case r.checked < len(r.conditions):
+			for _, call := range r.conditions[r.checked].waiters {
+				r.wake(call)
+			}
+			r.checked++
+		default:
+			return
+		}
 	}
 }
 

@@ -71,14 +71,14 @@ func withStep(ctx context.Context, action apiJobsAction) context.Context {
 // A value that would not come back as it is, such as one with data in an unexported field, gets a warning. If
 // JobWorkerOptions.LossyValues refuses it, the error is ErrInvalidArgument with a *FieldError.
 func Step[T any](flow *Workflow, name string, run func() (T, error), compensate func(T) error) (value T, err error) {
-	return valueOf(flow.perform(plainStep(flow, name, run, compensate, callerPlace())), decodeRecorded[T])
+	return valueOf(flow.perform(plainStep(flow, name, run, compensate, flow.callerPlace())), decodeRecorded[T])
 }
 
 // StepWith is Step with options, for a function that takes a context. The context has CurrentStep. It ends with the
 // handler's, and when the try times out or is cancelled.
 func StepWith[T any](flow *Workflow, name string, run func(context.Context) (T, error),
 	options ...StepOptions[T]) (T, error) {
-	return valueOf(flow.perform(stepCommand(flow, name, run, lastOrZero(options), callerPlace())), decodeRecorded[T])
+	return valueOf(flow.perform(stepCommand(flow, name, run, lastOrZero(options), flow.callerPlace())), decodeRecorded[T])
 }
 
 // A ParallelStep is a step of Parallel.
@@ -90,7 +90,7 @@ type ParallelStep[T any] struct {
 // Parallel runs steps, each on a goroutine, and returns their values by name. Once all have ended, it returns the
 // error of the first name that has one, or repeats a panic.
 func Parallel[T any](flow *Workflow, steps map[string]ParallelStep[T]) (map[string]T, error) {
-	place, commands := callerPlace(), make([]*command, 0, len(steps))
+	place, commands := flow.callerPlace(), make([]*command, 0, len(steps))
 	for name, step := range steps {
 		commands = append(commands, plainStep(flow, name, step.Run, step.Compensate, place))
 	}
@@ -218,6 +218,11 @@ func (t *stepTry) complete(end int32, data Body, text string, err error) error {
 	delete(r.tries, t)
 	number := t.command.number
 	r.mu.Unlock()
-	text = fmt.Sprintf("%.4096s", strings.ToValidUTF8(strings.ReplaceAll(text, "\x00", `\0`), "\uFFFD"))
-	return apiJobsWorkerComplete(r.attempt.handle, r.attempt.token, number, t.number, end, data.Data, data.JSON, text)
+	return apiJobsWorkerComplete(r.attempt.handle, r.attempt.token, number, t.number, end, data.Data, data.JSON,
+		storedText(text))
+}
+
+// storedText is an error's text in a form that the engine accepts.
+func storedText(text string) string {
+	return fmt.Sprintf("%.4096s", strings.ToValidUTF8(strings.ReplaceAll(text, "\x00", `\0`), "\uFFFD"))
 }

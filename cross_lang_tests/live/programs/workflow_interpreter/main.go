@@ -23,12 +23,16 @@ func effect(ctx context.Context, flow *aspen.Workflow, label string) {
 	fmt.Println("effect", flow.ID, label, step.Key, step.Attempt)
 }
 
-func step(flow *aspen.Workflow, label string, duration time.Duration) (string, error) {
-	return aspen.StepWith(flow, "s", func(ctx context.Context) (string, error) {
+func work(flow *aspen.Workflow, label string, duration time.Duration) func(context.Context) (string, error) {
+	return func(ctx context.Context) (string, error) {
 		effect(ctx, flow, label)
 		time.Sleep(duration)
 		return label, nil
-	})
+	}
+}
+
+func step(flow *aspen.Workflow, label string, duration time.Duration) (string, error) {
+	return aspen.StepWith(flow, "s", work(flow, label, duration))
 }
 
 var twice = aspen.StepOptions[string]{Policy: aspen.StepPolicy{AttemptsMax: 2, Backoff: time.Millisecond}}
@@ -139,6 +143,42 @@ func signalOrTimer(flow *aspen.Workflow, label string, timeout time.Duration) (s
 	return name, err
 }
 
+func handled(flow *aspen.Workflow, label string, count int) ([]int, error) {
+	var items []int
+	err := aspen.On(flow, label, func(flow *aspen.Workflow, item int) (int, error) {
+		if _, err := step(flow, fmt.Sprint(label, "#", item), time.Millisecond); err != nil {
+			return 0, err
+		}
+		items = append(items, item)
+		return len(items), nil
+	})
+	if err == nil {
+		_, err = flow.Condition(func() bool { return len(items) >= count }, 0)
+	}
+	return items, err
+}
+
+func remind(flow *aspen.Workflow, label string, duration time.Duration) (string, error) {
+	slow := aspen.StepOf(flow, "s", work(flow, label, duration))
+	first, err := flow.Select(slow, flow.Timer(time.Millisecond))
+	if err != nil {
+		return "", err
+	}
+	if _, err := step(flow, label+"="+[]string{"step", "timer"}[first], 0); err != nil {
+		return "", err
+	}
+	return slow.Result()
+}
+
+func faulty(flow *aspen.Workflow, label string, isAwaited bool) (string, error) {
+	branch := aspen.Spawn(flow, func(*aspen.Workflow) (any, error) { return nil, errors.New(label) })
+	_, err := step(flow, label, 0)
+	if isAwaited {
+		_, _ = branch.Result()
+	}
+	return label, err
+}
+
 func evaluate(flow *aspen.Workflow, node []any) (value any, err error) {
 	switch node[0] {
 	case "step":
@@ -175,6 +215,14 @@ func evaluate(flow *aspen.Workflow, node []any) (value any, err error) {
 		return race(flow, node[1].(string), node[2:])
 	case "select":
 		return signalOrTimer(flow, node[1].(string), milliseconds(node[2]))
+	case "handler":
+		return handled(flow, node[1].(string), int(node[2].(float64)))
+	case "remind":
+		return remind(flow, node[1].(string), milliseconds(node[2]))
+	case "until":
+		return flow.Condition(func() bool { return false }, milliseconds(node[1]))
+	case "faulty":
+		return faulty(flow, node[1].(string), node[2].(bool))
 	default:
 		err = &aspen.PermanentError{Err: fmt.Errorf("unknown node %v", node[0])}
 	}
