@@ -150,4 +150,32 @@ TEST(HppActor, AGeneratedClassBehavesLikeAPlainObjectOrIsRefused) {
   std::filesystem::remove_all(dir);
 }
 
+// Its restore() sorts the state, so it overwrites a stored value with the same bytes in another order.
+struct Sorter : aspen::Actor {
+  std::string call(const aspen::ActorCall& call) override { return letters += call.params; }
+  std::string snapshot() override { return letters; }
+  void restore(const std::string& state, uint32_t /*version*/) override {
+    std::ranges::sort(letters = state);
+  }
+  std::string letters;
+};
+
+TEST(HppActor, ARestoreThatReordersTheStateIsRefusedWithDeclaredState) {
+  for (const std::string release : {"0.4", "0.5"}) {
+    std::string dir = testing::TempDir() + "aspen-actor-XXXXXX";
+    ASSERT_NE(mkdtemp(dir.data()), nullptr);
+    const aspen::Node node = aspen::open(dir + "/data", {.defaults = release}).get();
+    {
+      const aspen::Server host = node.host_actors<Sorter>("sorter");
+      EXPECT_EQ(node.actor_call("sorter", "a", "add", "b").get(), "b");
+      const auto reply = node.actor_call("sorter", "a", "add", "a").result();
+      const std::string text = reply ? *reply : std::string(reply.error().what());
+      EXPECT_NE(text.find(release == "0.4" ? "ba" : "keep the order"), std::string::npos) << text;
+      EXPECT_EQ(static_cast<bool>(reply), release == "0.4");
+    }
+    node.close().get();
+    std::filesystem::remove_all(dir);
+  }
+}
+
 }  // namespace

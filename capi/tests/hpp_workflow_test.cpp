@@ -388,4 +388,92 @@ TEST_P(Flow, OverlappingCallsOfOneNamePauseAStrictRunAndNameTheLine) {
   EXPECT_NE(node.jobs_get(id).get().error.find("hpp_workflow_test.cpp:"), std::string::npos);
 }
 
+// Collects items until one is "!". Its payload is the items of the run before.
+Body cart(Workflow& flow) {
+  std::string items = flow.payload;
+  const auto adding = flow.on("add", [&](const Body& item) {
+    if (item.data == "junk") throw aspen::PermanentError("no junk");
+    if (item.data == "bug") throw std::out_of_range("no region");
+    const Body checked = flow.step("check", {.attempts_max = 1}, [&] {
+      if (item.data == "sold out") throw std::runtime_error("none is left");
+      return item;
+    });
+    return std::to_string((items += checked.data).size());
+  });
+  const auto renewing = flow.on("again", [&](const Body&) { flow.continue_as_new([&] { return items; }); });
+  flow.condition([&] { return items.find('!') != std::string::npos; });
+  flow.close_signals();
+  return items;
+}
+
+std::string pause_of(const aspen::Node& node, const std::string& id) {
+  while (!node.jobs_get(id).get().error.starts_with("paused")) std::this_thread::sleep_for(1ms);
+  return node.jobs_get(id).get().error;
+}
+
+TEST_P(Flow, ARequestGetsItsHandlersResultOrRefusal) {
+  start(cart);
+  const auto request = [&](const std::string& item) {
+    const auto answer = node.jobs_send_request(id, "add", item, false, {.timeout = 60s}).result();
+    return answer ? answer->data : std::string(answer.error().what());
+  };
+  EXPECT_EQ(request("a"), "1");
+  EXPECT_NE(request("junk").find("no junk"), std::string::npos);
+  EXPECT_NE(request("sold out").find("none is left"), std::string::npos);
+  EXPECT_EQ(request("b"), "2");
+  signal("add", "bug");
+  EXPECT_NE(pause_of(node, id).find("the signal add has failed: no region"), std::string::npos);
+}
+
+TEST_P(Flow, NoSignalIsLostAtTheEndOrAtANewRun) {
+  id = node.jobs_submit(kind, {""}, false).get()[0].id;
+  for (const std::string item : {"a", "b", "!", "c", "d"}) {
+    signal("add", item);
+    if (item == "a") signal("again", "");
+  }
+  worker = node.workflow(kind, cart, {.strict = true, .replay_always = GetParam()});
+  EXPECT_EQ(outcome(), "ab!cd");
+}
+
+TEST_P(Flow, AHandlerGetsTheSignalsThatAreLeftBeforeItsVariablesEnd) {
+  id = node.jobs_submit(kind, {""}, false).get()[0].id;
+  for (const std::string item : {"a", "b"}) signal("add", item);
+  const auto handler = [this](Workflow& flow) {
+    const std::string prefix(32, '+');
+    const auto add = [&](const Body& item) { flow.step("add", effect(prefix.substr(31) + item.data)); };
+    const auto adding = flow.on("add", add);
+    return code_of([&] { flow.on("add", add).detach(); });
+  };
+  worker = node.workflow(kind, handler, {.strict = true, .replay_always = GetParam()});
+  EXPECT_EQ(outcome(), "INVALID_ARGUMENT");
+  EXPECT_EQ(effects, "+a +b ");
+}
+
+TEST_P(Flow, AnExceptionCancelsAHandlerThatWaits) {
+  start([this](Workflow& flow) -> Body {
+    bool began = false;
+    flow.defer("undo", effect("undone"));
+    const auto slow = flow.on("go", [&](const Body&) { began = true, flow.sleep(1h); });
+    if (!flow.condition([] { return false; }, 1ms)) flow.condition([&] { return began; });
+    throw aspen::PermanentError("no stock");
+  });
+  signal("go", "");
+  EXPECT_EQ(outcome(), "failed: no stock");
+  EXPECT_EQ(effects, "undone ");
+}
+
+TEST_P(Flow, ABranchThatFailsUnnoticedPausesTheRun) {
+  const auto handler = [](Workflow& flow) {
+    const auto failed = flow.spawn([](Workflow&) { throw aspen::Error(Code::kNotFound, "no region"); });
+    const auto cancelled = flow.spawn([](Workflow& branch) { branch.sleep(1h); });
+    flow.sleep(1ms);
+    return flow.payload == "awaits" ? code_of([&] { failed.result(); }) : "forgotten";
+  };
+  worker = node.workflow(kind, handler, {.replay_always = GetParam(), .defaults = "0.5"});
+  const auto jobs = node.jobs_submit(kind, {"awaits", "forgets"}, false).get();
+  id = jobs[0].id;
+  EXPECT_EQ(outcome(), "NOT_FOUND");
+  EXPECT_NE(pause_of(node, jobs[1].id).find("a branch has failed"), std::string::npos);
+}
+
 }  // namespace

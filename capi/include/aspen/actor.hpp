@@ -48,7 +48,7 @@ class ActorCall : public ActorWork, public Cancellable {
 };
 
 // Each call gets a new object, which is restored unless the actor is new. One actor's calls run one at a
-// time.
+// time. The state is what snapshot() writes. Other members last for one call, and restore() rebuilds them.
 class Actor {
  public:
   virtual ~Actor() = default;
@@ -57,8 +57,9 @@ class Actor {
   // nothing.
   virtual std::string call(const ActorCall& call) = 0;
   // The whole state. Equal states should have equal bytes, because those are not written again. A new object
-  // that restores the state should give the same bytes, in any order. If it does not, the option lossy_values
-  // decides between one warning on stderr and a failed call. The call always fails if restore() throws.
+  // that restores the state should give the same bytes; before the defaults of 0.5, in any order. If it does
+  // not, the option lossy_values decides between one warning on stderr and a failed call. The call always
+  // fails if restore() throws.
   virtual std::string snapshot() = 0;
   // `version` is that of the code that saved the state.
   virtual void restore(const std::string& state, uint32_t version) = 0;
@@ -71,11 +72,13 @@ namespace detail {
 
 class ActorDispatcher {
  public:
-  ActorDispatcher(std::string_view kind, ActorFactory factory, const ActorRegisterOptions& options)
+  ActorDispatcher(std::string_view kind, ActorFactory factory, const ActorRegisterOptions& options,
+                  bool checks_order)
       : kind_(kind),
         create_(std::move(factory)),
         version_(options.version),
-        refuses_loss_(options.lossy_values == "refuse") {
+        refuses_loss_(options.lossy_values == "refuse"),
+        checks_order_(checks_order) {
     if (!refuses_loss_ && options.lossy_values != "warn") {
       throw Error(Code::kInvalidArgument,
                   "lossy_values is `" + options.lossy_values + "`; use warn or refuse");
@@ -154,15 +157,17 @@ class ActorDispatcher {
     static_cast<void>(std::fputs(line.c_str(), stderr));
   }
 
-  static void require_same(const std::string& state, const std::string& again) {
-    // The order of a hash table may differ.
-    if (again == state || count_bytes(again) == count_bytes(state)) return;
+  void require_same(const std::string& state, const std::string& again) const {
+    if (again == state) return;
+    const bool is_reordered = count_bytes(again) == count_bytes(state);  // as by a hash table
+    if (is_reordered && !checks_order_) return;
     constexpr size_t kContext = 24;
     const auto at = static_cast<size_t>(std::ranges::mismatch(state, again).in1 - state.begin());
     const size_t first = at - std::min(at, kContext);
     throw std::runtime_error("its state would not load as it is; snapshot() gave `" +
                              state.substr(first, 2 * kContext) + "`, and after restore() `" +
-                             again.substr(first, 2 * kContext) + "`");
+                             again.substr(first, 2 * kContext) + "`" +
+                             (is_reordered ? "; keep the order, and write a hash table sorted" : ""));
   }
 
   static std::array<size_t, 256> count_bytes(const std::string& bytes) {
@@ -175,6 +180,7 @@ class ActorDispatcher {
   ActorFactory create_;
   uint32_t version_;
   bool refuses_loss_;
+  bool checks_order_;
   std::shared_ptr<Batch> batch_;  // of the last item
 };
 

@@ -27,6 +27,7 @@ struct Command {
   bool borrowed{};  // `run` refers to the stack of the caller, who waits for it
   std::function<void(const Body&)> compensate{};
   std::function<void(const Body&)> check{};  // throws to refuse a signal
+  std::function<bool()> predicate{};         // of a condition
   std::source_location place{};
 };
 
@@ -43,6 +44,8 @@ struct Awaited {
   std::exception_ptr error;
   bool withdrawn = false;
   std::vector<Strand*> waiters;
+  bool observed = false;  // the program has got the branch's error, or has cancelled it in time
+  bool handling = false;  // a handler has the signal, and has not ended
 
   uint32_t last_try = 0;
   uint32_t tries_running = 0;
@@ -94,8 +97,26 @@ class Commands {
       set_withdrawn(one, false);
       return worker_.change(token_, one.number, JobsChange::kCancel, {});
     }
+    one.observed = true;
     if (std::exchange(one.branch->cancelled, true) || one.branch->awaited == nullptr) return;
     for (Awaited* awaited : *one.branch->awaited) cancel(*awaited);
+  }
+
+  void report_failure(const Awaited& branch) {
+    if (branch.observed) return;
+    worker_.change(token_, branch.branch->number, JobsChange::kFailBranch, judge(branch.error).second);
+  }
+  // Takes that report back, because the program gets the error.
+  void observe(Awaited& branch) {
+    if (std::exchange(branch.observed, true)) return;
+    worker_.change(token_, branch.branch->number, JobsChange::kAwaitBranch, {});
+  }
+
+  // Reports the end of the signal's handler. The failure of one that was cancelled only refuses the signal.
+  void reply(const Awaited& signal, const Body& result, const std::exception_ptr& failure, bool cancelled) {
+    const auto [end, text] = judge(failure);
+    worker_.reply(token_, signal.number, failure && cancelled ? JobsTry::kRejected : end, cause_of(failure),
+                  result.data, result.encoding == Encoding::kJson, text);
   }
 
   // Stores the outcome that `action` delivers. False if it is a signal that the program refuses.
@@ -186,18 +207,19 @@ class Commands {
  private:
   static uint64_t key_of(const Awaited& step) { return step.number << 32U | step.last_try; }
 
-  void complete(const Awaited& step, uint32_t number, const Body& value, const std::exception_ptr& failure) {
-    JobsTry end = JobsTry::kReturned;
-    std::string text;
+  static std::pair<JobsTry, std::string> judge(const std::exception_ptr& failure) {
+    if (!failure) return {JobsTry::kReturned, ""};
     try {
-      if (failure) std::rethrow_exception(failure);
+      std::rethrow_exception(failure);
     } catch (const PermanentError& error) {
-      end = JobsTry::kRejected;
-      text = error.what();
+      return {JobsTry::kRejected, error.what()};
     } catch (...) {
-      end = JobsTry::kFailed;
-      text = exception_text();
+      return {JobsTry::kFailed, exception_text()};
     }
+  }
+
+  void complete(const Awaited& step, uint32_t number, const Body& value, const std::exception_ptr& failure) {
+    const auto [end, text] = judge(failure);
     try {
       worker_.complete(token_, step.number, number, end, value.data, value.encoding == Encoding::kJson, text);
     } catch (const Error&) {

@@ -146,7 +146,9 @@ class Node : public detail::StoreOperations {
     if (options.overdue_max == 0) options.overdue_max = kHandlerThreadsMax / 2;
     const char* by_default = aspen_node_default(handle(), "lossy_values");
     if (options.lossy_values.empty() && by_default != nullptr) options.lossy_values = by_default;
-    detail::ActorDispatcher dispatcher(kind, std::move(create), options);
+    const char* state = aspen_node_default(handle(), "actor_state");
+    const bool is_declared = state != nullptr && std::string_view(state) == "declared";
+    detail::ActorDispatcher dispatcher(kind, std::move(create), options, is_declared);
     return run_server([&] { return actor_register(kind, options); }, std::move(dispatcher));
   }
   template <class Kind>

@@ -24,6 +24,7 @@ struct Strand {
   bool in_step = false;    // its thread runs a step, whose calls are those of a guest
   bool cancelled = false;  // and no error has told it yet
   const std::vector<Awaited*>* awaited = nullptr;
+  Awaited* received = nullptr;  // the signal that it handles, or that its parent handled when it began
   std::thread::id id{};
   std::thread thread{};
   std::condition_variable changed{};
@@ -42,6 +43,7 @@ class Strands {
     return is_caller && !running_->in_step ? running_ : nullptr;
   }
   size_t branches() const { return live_.size() - 1; }
+  bool all_blocked() const { return running_ == nullptr && ready_.empty(); }
   bool unwinding() const { return unwinding_; }
 
   // Starts a thread that calls `body` under the lock, when it is the branch's time to run.

@@ -6,6 +6,8 @@
 //   });
 #pragma once
 
+#include <concepts>
+
 #include "recorded.hpp"
 #include "workflow_run.hpp"
 
@@ -24,7 +26,10 @@ class Workflow : public Job {
   using Place = std::source_location;
 
   // A command or a branch that is under way. Destroying it withdraws a signal's wait or a timer, and lets a
-  // step or a child go on. A branch is cancelled and waited for, as by std::jthread, and its error is lost.
+  // step or a child go on. A branch is cancelled and waited for, as by std::jthread.
+  //
+  // A branch's error that neither result() nor select() throws shows in the job's log. With the defaults of
+  // 0.5, it also pauses the run at its end.
   class [[nodiscard("destroying a Handle ends its wait or branch; keep it, or call detach()")]] Handle {
    public:
     Handle(Handle&& other) noexcept : run_(std::move(other.run_)), awaited_(other.awaited_) {}
@@ -59,6 +64,31 @@ class Workflow : public Job {
 
     std::weak_ptr<detail::WorkflowRun> run_;
     detail::Awaited* awaited_;
+  };
+
+  // Keeps the variables of a signal's handler alive for as long as it may run. Destroying it closes the run's
+  // signals, and waits until all handlers have had those that were left. An exception cancels it instead.
+  class [[nodiscard(
+      "destroying a SignalHandler closes the signals; keep it, or detach() it")]] SignalHandler {
+   public:
+    SignalHandler(SignalHandler&&) noexcept = default;
+    SignalHandler& operator=(SignalHandler&&) = delete;
+    ~SignalHandler() {
+      const auto run = branch_.run_.lock();
+      if (!run || std::uncaught_exceptions() != exceptions_) return;
+      // If the attempt ends meanwhile, the next call throws again.
+      detail::failure_of([&] { run->drain_handlers(); }, nullptr);
+    }
+
+    // Lets it go on until the workflow ends. The handler must then have captured its variables by value.
+    void detach() { branch_.detach(); }
+
+   private:
+    friend Workflow;
+    explicit SignalHandler(Handle branch) : branch_(std::move(branch)) {}
+
+    Handle branch_;
+    int exceptions_ = std::uncaught_exceptions();
   };
 
   Workflow(JobsRequest request, const JobsWorker& worker, const std::stop_token& stop)
@@ -120,6 +150,35 @@ class Workflow : public Job {
     return perform(wait_command(name, timeout, std::move(check), place));
   }
 
+  // Calls `handler(const Body&)` for each signal `name`, one at a time and in order. It runs as a branch, and
+  // may use this Workflow. Node::jobs_send_request gets its result. A PermanentError refuses the signal. The
+  // recorded failure of a step or a child refuses a request. Any other exception pauses the run.
+  //
+  // Call close_signals() before you compute a result from the handler's variables. Throws kInvalidArgument if
+  // `name` has a handler already.
+  template <class Function>
+  SignalHandler on(std::string_view name, Function handler, SignalCheck check = {},
+                   Place place = Place::current()) {
+    const auto call = [owned = std::make_shared<Function>(std::move(handler))](const Body& value) {
+      return detail::returned_body([&] { return (*owned)(value); }).value_or(Body());
+    };
+    const detail::Command receive{
+        .kind = JobsCommand::kHandle, .name = name, .check = std::move(check), .place = place};
+    return SignalHandler(Handle(run_, run_->on(receive, call)));
+  }
+
+  // Waits until handlers or other branches have made `predicate` true. After `timeout`, unless that is zero,
+  // it returns false. `predicate` is called whenever all branches wait, and must only read variables.
+  bool condition(std::function<bool()> predicate, Duration timeout = {}, Place place = Place::current()) {
+    if (predicate()) return true;
+    return begin({.kind = JobsCommand::kCondition,
+                  .duration = wait_limit(timeout),
+                  .predicate = std::move(predicate),
+                  .place = place})
+               .result()
+               .data == "true";
+  }
+
   // Submits a child job, once, and returns its id. It is cancelled if this workflow ends first.
   std::string start(std::string_view kind, const Body& input = {}, const JobsChildOptions& options = {},
                     Place place = Place::current()) {
@@ -152,9 +211,10 @@ class Workflow : public Job {
               Place place = Place::current()) {
     perform({.kind = JobsCommand::kSend, .name = name, .target = job, .data = &value, .place = place});
   }
-  // Refuses further signals. From then on, a wait throws kDeadlineExceeded if no signal is left.
+  // Refuses further signals. From then on, a wait throws kDeadlineExceeded if no signal is left. Outside a
+  // handler of on(), it returns when those handlers have had the signals that were left.
   void close_signals(Place place = Place::current()) {
-    perform({.kind = JobsCommand::kCloseSignals, .place = place});
+    run_->close_signals({.kind = JobsCommand::kCloseSignals, .place = place});
   }
 
   // Steps that record the time, a number from 0 up to 1, and a UUID of version 4.
@@ -214,7 +274,8 @@ class Workflow : public Job {
     Body value;
   };
   // Waits for the handle that ends first, and throws if that has failed. The other handles' commands are
-  // withdrawn until they are awaited again, so one timer can bound a loop. A losing branch goes on.
+  // withdrawn until they are awaited again, so one timer can bound a loop. A losing branch goes on. With the
+  // defaults of 0.5, a losing step goes on too.
   Selected select(const std::vector<Choice>& choices) {
     if (choices.empty()) throw Error(Code::kInvalidArgument, "select needs at least one handle");
     std::vector<detail::Awaited*> awaited;
@@ -235,7 +296,15 @@ class Workflow : public Job {
   void renamed(std::string_view former, std::string_view name) { worker_.renamed(token, former, name); }
 
   // Starts the workflow again, under its id, with this payload and no steps. Unreceived signals stay.
+  // Handlers of on() that are running finish first.
   [[noreturn]] void continue_as_new(const Body& input = {}, Place place = Place::current()) {
+    continue_as_new([&] { return input; }, place);
+  }
+  // Calls `payload` after those handlers, so it sees what they have changed.
+  template <std::invocable Function>
+  [[noreturn]] void continue_as_new(Function payload, Place place = Place::current()) {
+    run_->finish_handlers();
+    const Body input = payload();
     run_->issue({.kind = JobsCommand::kContinueAsNew, .data = &input, .place = place}, false);
     run_->await_unwinding();
   }
@@ -244,7 +313,10 @@ class Workflow : public Job {
   template <class Handler>
   std::optional<Body> run(Handler& handler) {
     std::optional<Body> result;
-    run_->run([&] { result = detail::returned_body([&] { return handler(*this); }); });
+    run_->run([&] {
+      result = detail::returned_body([&] { return handler(*this); });
+      run_->drain_handlers();
+    });
     return result;
   }
 
@@ -279,11 +351,12 @@ class Workflow : public Job {
   static detail::Command sleep_command(Duration duration, Place place) {
     return {.kind = JobsCommand::kSleep, .duration = std::max(duration, Duration::zero()), .place = place};
   }
+  static Duration wait_limit(Duration timeout) { return timeout < Duration::zero() ? Duration(1) : timeout; }
   static detail::Command wait_command(std::string_view name, Duration timeout, SignalCheck check,
                                       Place place) {
     return {.kind = JobsCommand::kWait,
             .name = name,
-            .duration = timeout < Duration::zero() ? Duration(1) : timeout,
+            .duration = wait_limit(timeout),
             .check = std::move(check),
             .place = place};
   }

@@ -3,6 +3,8 @@
 // Thread safety: full, except that run() and close() belong to the thread that made it.
 #pragma once
 
+#include <algorithm>
+
 #include "commands.hpp"
 
 namespace aspen::inline v1::inline ASPEN_RELEASE_NAMESPACE {
@@ -81,6 +83,52 @@ class WorkflowRun {
     return {first, value_of(*choices[first])};
   }
 
+  // Starts a branch that issues `receive` for each signal, and calls `handler` with its value.
+  Awaited& on(const Command& receive, std::function<Body(const Body&)> handler) {
+    const std::string name(receive.name);
+    Lock lock(mutex_);
+    if (std::ranges::count(handlers_.branches, name, &Awaited::name) != 0) {
+      throw Error(Code::kInvalidArgument,
+                  "the signal \"" + name + "\" has a handler already; call on() once for each name");
+    }
+    lock.unlock();
+    Awaited& branch = spawn([this, name, command = receive, handler = std::move(handler)]() mutable {
+      command.name = name;
+      handle_signals(command, handler);
+      return Body();
+    });
+    lock.lock();
+    branch.name = name;
+    handlers_.branches.push_back(&branch);
+    return branch;
+  }
+
+  // Outside a handler, it returns when the handlers have had the signals that were left.
+  void close_signals(Command command) {
+    perform(&command, 1);
+    Lock lock(mutex_);
+    handlers_.closed = true;
+    join_handlers(lock);
+  }
+
+  // Like close_signals, but other waits stay open. It does nothing without a handler.
+  void drain_handlers() {
+    Lock lock(mutex_);
+    if (handlers_.closed || handlers_.branches.empty()) return join_handlers(lock);
+    lock.unlock();
+    close_signals({.kind = JobsCommand::kCloseSignals, .name = "handlers"});
+  }
+
+  // Ends the caller's own handler, and waits for the others that run. Those take no further signal.
+  void finish_handlers() {
+    Lock lock(mutex_);
+    suspend_if_unwinding(lock);
+    if (Awaited* own = own_signal()) reply(*own, json("null"), nullptr, false);
+    if (handlers_.running == 0) return;
+    if (!handlers_.idle) handlers_.idle = std::make_unique<Awaited>();
+    join(lock, *handlers_.idle);
+  }
+
   [[noreturn]] void await_unwinding() {
     Lock lock(mutex_);
     for (;;) await(lock, {}, 1);
@@ -100,6 +148,7 @@ class WorkflowRun {
     Awaited& spawned = *branches_.emplace_back(std::make_unique<Awaited>());
     spawned.branch = std::make_unique<Strand>();
     spawned.branch->number = static_cast<uint32_t>(branches_.size());
+    spawned.branch->received = strands_.current()->received;
     spawned.command.run = std::move(function);
     strands_.start(*spawned.branch, mutex_, [this, &spawned](Lock& held) { run_branch(held, spawned); });
     return spawned;
@@ -134,9 +183,19 @@ class WorkflowRun {
   }
 
  private:
+  // Those of one function or compensation.
+  struct Handlers {
+    std::vector<Awaited*> branches;  // each has its signal's name
+    size_t running = 0;
+    bool closed = false;
+    std::unique_ptr<Awaited> idle;  // finish_handlers() makes it, and it ends when no handler runs
+  };
+
   // Runs the workflow's function or a compensation, and then turns until `compensate` or `leave`.
   std::exception_ptr drive(Lock& lock, const std::function<void()>& function, const CurrentStep* step) {
     ended_ = false;
+    handlers_ = Handlers();
+    conditions_.clear();
     lock.unlock();
     std::exception_ptr failure = failure_of(function, step);
     lock.lock();
@@ -153,8 +212,89 @@ class WorkflowRun {
     if (wanted) spawned.error = failure_of([&] { spawned.value = spawned.command.run(); }, nullptr);
     spawned.command.run = nullptr;  // its captures may have handles, which wait when they are destroyed
     lock.lock();
-    if (strands_.unwinding()) spawned.error = std::make_exception_ptr(Suspended());
+    if (strands_.unwinding()) {
+      spawned.error = std::make_exception_ptr(Suspended());
+    } else if (spawned.error) {
+      commands_.report_failure(spawned);
+    }
     settle(spawned);
+  }
+
+  // Returns when no signal is left, a new run is due, or the branch has been cancelled.
+  void handle_signals(const Command& receive, const std::function<Body(const Body&)>& handler) {
+    Lock lock(mutex_);
+    Strand& self = *strands_.current();
+    const Awaited& branch = *branches_[self.number - 1];
+    while (!handlers_.idle && !branch.observed) {
+      Awaited& signal = issue(lock, Command(receive), true);
+      await(lock, {&signal}, 1);
+      try {
+        value_of(signal);
+      } catch (const Error& error) {
+        if (error.code == Code::kDeadlineExceeded) return;
+        throw;
+      }
+      self.received = &signal;
+      signal.handling = true;
+      ++handlers_.running;
+      Body result;
+      lock.unlock();
+      const std::exception_ptr failure = failure_of([&] { result = handler(signal.value); }, nullptr);
+      lock.lock();
+      suspend_if_unwinding(lock);
+      if (signal.handling) {
+        reply(signal, result, failure, branch.observed);
+      } else if (failure) {  // of continue_as_new, which has replied
+        std::rethrow_exception(failure);
+      }
+    }
+  }
+
+  void reply(Awaited& signal, const Body& result, const std::exception_ptr& failure, bool cancelled) {
+    signal.handling = false;
+    if (--handlers_.running == 0 && handlers_.idle) settle(*handlers_.idle);
+    commands_.reply(signal, result, failure, cancelled);
+  }
+
+  // The signal whose handler is the caller, or null.
+  Awaited* own_signal() const {
+    const Strand* self = strands_.current();
+    return self != nullptr && self->received != nullptr && self->received->handling ? self->received
+                                                                                    : nullptr;
+  }
+
+  void join_handlers(Lock& lock) {
+    if (own_signal() != nullptr) return;
+    for (size_t i = 0; i < handlers_.branches.size();) join(lock, *handlers_.branches[i++]);  // it may grow
+  }
+
+  // Unlike await(), it does not pass the caller's cancellation on. A guest does not wait.
+  void join(Lock& lock, Awaited& one) {
+    Strand* self = strands_.current();
+    if (self == nullptr) return;
+    one.waiters.push_back(self);
+    while (!one.done() && !strands_.unwinding()) strands_.block(lock, *self);
+    std::erase(one.waiters, self);
+    suspend_if_unwinding(lock);
+  }
+
+  // Ends the oldest condition whose predicate holds or throws. False if there is none.
+  bool meet_condition(Lock& lock) {
+    if (ended_ || !strands_.all_blocked()) return false;
+    std::erase_if(conditions_, [](const Awaited* one) { return one->done(); });
+    for (Awaited* one : std::vector(conditions_)) {
+      bool holds = false;
+      lock.unlock();
+      const std::exception_ptr failure = failure_of([&] { holds = one->command.predicate(); }, nullptr);
+      lock.lock();
+      if (!holds && !failure) continue;
+      commands_.set_withdrawn(*one, true);
+      one->value = json("true");
+      one->error = failure;
+      settle(*one);
+      return true;
+    }
+    return false;
   }
 
   Awaited& issue(Lock& lock, Command&& command, bool concurrent) {
@@ -162,8 +302,11 @@ class WorkflowRun {
     const Strand* self = strands_.current();
     const bool overlaps = self != nullptr ? guests_waiting_ != 0 : waiting_ != 0 || running_step != nullptr;
     const JobsTiming alone = self != nullptr ? JobsTiming::kTurn : JobsTiming::kStray;
-    return commands_.issue(std::move(command), concurrent || strands_.branches() != 0,
-                           overlaps ? JobsTiming::kRace : alone, self != nullptr ? self->number : 0);
+    Awaited& issued =
+        commands_.issue(std::move(command), concurrent || strands_.branches() != 0,
+                        overlaps ? JobsTiming::kRace : alone, self != nullptr ? self->number : 0);
+    if (issued.command.predicate) conditions_.push_back(&issued);
+    return issued;
   }
 
   // Waits until `count` of `awaited` have ended.
@@ -206,6 +349,7 @@ class WorkflowRun {
 
   Body& value_of(Awaited& one) {
     if (!one.error) return one.value;
+    if (one.branch) commands_.observe(one);
     if (Strand* self = strands_.current()) self->cancelled = false;
     std::rethrow_exception(one.error);
   }
@@ -230,6 +374,7 @@ class WorkflowRun {
 
   void turn(Lock& lock) {
     try {
+      if (meet_condition(lock)) return;
       const Op<std::vector<JobsAction>> asked = worker_.turn(token_);
       lock.unlock();
       std::vector<JobsAction> actions = asked.get();
@@ -273,6 +418,8 @@ class WorkflowRun {
   Commands commands_;
   Strands strands_{[this](Lock& lock) { turn(lock); }};
   std::vector<std::unique_ptr<Awaited>> branches_;
+  Handlers handlers_;
+  std::vector<Awaited*> conditions_;  // the oldest first
   uint64_t outcomes_ = 0;
   size_t waiting_ = 0;  // threads in await()
   size_t guests_waiting_ = 0;

@@ -28,12 +28,16 @@ void print_effect(const std::string& job, const std::string& label) {
   print("effect " + job + ' ' + label + ' ' + step.key + ' ' + std::to_string(step.attempt));
 }
 
-Json step(aspen::Workflow& flow, const std::string& label, int duration_ms = 0) {
-  return decode(flow.step("s", [&] {
-    print_effect(flow.id, label);
+auto work(const std::string& job, const std::string& label, int duration_ms) {
+  return [=] {
+    print_effect(job, label);
     std::this_thread::sleep_for(milliseconds(duration_ms));
     return encode(label);
-  }));
+  };
+}
+
+Json step(aspen::Workflow& flow, const std::string& label, int duration_ms = 0) {
+  return decode(flow.step("s", work(flow.id, label, duration_ms)));
 }
 
 Json failing(aspen::Workflow& flow, const std::string& label, uint32_t failures, bool has_policy) {
@@ -133,6 +137,36 @@ Json signal_or_timer(aspen::Workflow& flow, const std::string& label, millisecon
   return name;
 }
 
+Json handled(aspen::Workflow& flow, const std::string& label, size_t count) {
+  const auto items = std::make_shared<Json>(Json::array());
+  const auto handle = [&flow, label, items](const aspen::Body& item) {
+    step(flow, label + '#' + item.data, 1);
+    items->push_back(decode(item));
+    return encode(items->size());
+  };
+  flow.on(label, handle).detach();
+  flow.condition([&] { return items->size() >= count; });
+  return *items;
+}
+
+Json remind(aspen::Workflow& flow, const std::string& label, int duration_ms) {
+  const auto slow = flow.step_of("s", work(flow.id, label, duration_ms));
+  const std::string first = flow.select({{"step", slow}, {"timer", flow.timer(milliseconds(1))}}).name;
+  step(flow, label + '=' + first);
+  return decode(slow.result());
+}
+
+Json faulty(aspen::Workflow& flow, const std::string& label, bool is_awaited) {
+  const auto branch = flow.spawn([label](aspen::Workflow&) { throw std::out_of_range(label); });
+  step(flow, label);
+  try {
+    if (is_awaited) branch.result();
+  } catch (const std::out_of_range& error) {
+    return error.what();
+  }
+  return label;
+}
+
 Json evaluate(aspen::Workflow& flow, const Json& node) {
   const std::string kind = node.at(0);
   if (kind == "step") return step(flow, node.at(1), node.at(2));
@@ -148,6 +182,10 @@ Json evaluate(aspen::Workflow& flow, const Json& node) {
     return decode(flow.actor_call("ledger", flow.id, "add", Json::array({node.at(1)}).dump()));
   if (kind == "race") return race(flow, node.at(1), spawn_from(flow, node, 2));
   if (kind == "select") return signal_or_timer(flow, node.at(1), milliseconds(node.at(2).get<int>()));
+  if (kind == "handler") return handled(flow, node.at(1), node.at(2));
+  if (kind == "remind") return remind(flow, node.at(1), node.at(2));
+  if (kind == "until") return flow.condition([] { return false; }, milliseconds(node.at(1).get<int>()));
+  if (kind == "faulty") return faulty(flow, node.at(1), node.at(2));
   if (kind == "sleep") {
     flow.sleep(milliseconds(node.at(1).get<int>()));
     return "slept";
