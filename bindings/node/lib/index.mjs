@@ -13,7 +13,7 @@ export const {
   StatusError, RetryElsewhere, ReplyMetadata, detached, typed, typedParts,
   encode, decode,
   PermanentError, StepError, currentStep,
-  Daemon, currentActor,
+  Daemon, currentActor, transient,
   RemoteError,
 } = aspen;
 export default aspen;

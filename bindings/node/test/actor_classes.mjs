@@ -1,6 +1,7 @@
 // Makes the source of random actor classes, from the forms of fields that people write.
 import { inspect } from 'node:util';
 
+import { transient } from 'aspen';
 import ts from 'typescript';
 import { z } from 'zod';
 
@@ -71,25 +72,56 @@ const PLACES = [
   ]) }),
 ];
 
-function randomField(random, name, style) {
+// What a class keeps beside its field `name`, which is `@`. `read` is shown with the fields. Only the 0.5 defaults know these.
+const EXTRAS = [
+  ...Array(4).fill(() => ({})),
+  (name) => ({ member: `get ${name}Text() { return show(@); }`, read: `this.${name}Text` }),
+  (name) => ({ member: `${name}Text = transient(() => '');`, onLoad: `this.${name}Text = show(@);`, read: `this.${name}Text` }),
+  (name) => ({ member: `${name}Index = transient(() => new Map());`, onLoad: `this.${name}Index.set(0, @);`, read: `this.${name}Index` }),
+  (name) => ({ member: `${name}Reader = transient(() => () => @);`, read: `this.${name}Reader()` }),
+  (name) => ({ member: `${name}First = null;`, read: `this.${name}First`, onChange: `this.${name}First ??= show(@);` }),
+  (name, { pick }) => ({ risky: true, ...pick([
+    { onChange: `this.${name}Cache ??= show(@);`, read: `this.${name}Cache` },
+    { member: `${name}Text = '';`, onLoad: `this.${name}Text = show(@);`, read: `this.${name}Text` },
+    { member: `${name}Reader = () => @;`, read: `this.${name}Reader()` },
+  ]) }),
+];
+
+function withExtra(random, field) {
+  const extra = random.pick(EXTRAS)(field.name, random);
+  const code = (part) => extra[part]?.replaceAll('@', field.field) ?? '';
+  const risky = Boolean(field.risky || extra.risky || field.undeclared || field.hasNoJson);
+  return {
+    ...field, risky, member: `${field.member ?? ''} ${code('member')}`, onLoad: code('onLoad'), onChange: code('onChange'),
+    field: `[${field.field}, ${code('read')}]`, changes: field.changes.map((change) => ({ ...change, risky: risky || change.risky })),
+  };
+}
+
+function randomField(random, name, style, places) {
   const value = random.pick(VALUES);
-  const place = random.pick(PLACES)(name, value.initial, random);
+  const place = random.pick(places)(name, value.initial, random);
   const declared = style !== 'none' && !place.undeclared && value[style] !== undefined && random.below(8) > 0;
   // An instance of a class in such a place is a service, which is not stored.
-  if (place.dataOnly && /Money|Meter/.test(value.initial)) return randomField(random, name, style);
-  if (value.typed && !declared && random.below(4) > 0) return randomField(random, name, style);
+  if (place.dataOnly && /Money|Meter/.test(value.initial)) return randomField(random, name, style, places);
+  if (value.typed && !declared && random.below(4) > 0) return randomField(random, name, style, places);
   const field = place.field ?? `this.${name}`;
   const risky = Boolean(place.risky || (value.typed && !declared));
   const changes = [...value.kept, ...value.risky ?? []].filter((code) => !(place.fixed && code === 'delete @'))
     .map((code) => ({ name, code: code.replaceAll('@', field), risky: risky || !value.kept.includes(code) }));
   const key = `${place.stored ?? name}${value.optional && style === 'type' ? '?' : ''}`;
-  return { ...place, name, field, risky, changes, declaration: declared ? `'${key}': ${value[style]},` : '' };
+  const hasNoJson = value.initial.includes('Money');
+  return { ...place, name, field, risky, hasNoJson, changes, declaration: declared ? `'${key}': ${value[style]},` : '' };
 }
 
 // `define()` evaluates the module anew, as another process would. The method `changeN` makes `changes[N]`.
-export function randomClass(random) {
+// A class for `declared` state also has hooks, caches and transient fields, and ordinary fields more often.
+export function randomClass(random, declared = false) {
   const style = random.pick(['none', 'type', 'zod']);
-  const fields = Array.from({ length: 1 + random.below(4) }, (_, index) => randomField(random, `field${index}Name`, style));
+  const fields = Array.from({ length: 1 + random.below(4) }, (_, index) => {
+    if (!declared) return randomField(random, `field${index}Name`, style, PLACES);
+    return withExtra(random, randomField(random, `field${index}Name`, style, [...PLACES, ...Array(24).fill(PLACES[0])]));
+  });
+  const rebuild = declared ? 'this._rebuild();' : '';
   const all = (part) => fields.map((field) => field[part] ?? '').join('\n');
   const changes = fields.flatMap((field) => field.changes);
   const schema = { none: 'undefined', type: `{ ${all('declaration')} }`, zod: `z.object({ ${all('declaration')} })` }[style];
@@ -99,12 +131,14 @@ export function randomClass(random) {
       static schema = ${schema};
       ${all('member')}
       constructor() { ${all('construct')} }
+      ${declared ? `onLoad() { ${all('onLoad')} } _rebuild() { ${all('onChange')} this.onLoad(); }` : ''}
       read() { return show([${fields.map(({ field }) => field)}]); }
-      ${changes.map(({ code }, index) => `change${index}(n) { ${code}; return this.read(); }`).join('\n')}
+      ${changes.map(({ code }, index) => `change${index}(n) { ${code}; ${rebuild} return this.read(); }`).join('\n')}
     }
     ${all('after')}`;
   if (fields.some((field) => field.compiled)) source = compile(source);
-  return { source, fields, changes, define: () => new Function('z', 'show', `'use strict'; ${source}; return Actor;`)(z, show) };
+  const define = () => new Function('z', 'show', 'transient', `'use strict'; ${source}; return Actor;`)(z, show, transient);
+  return { source, fields, changes, define };
 }
 
 export const compile = (source) => ts.transpile(source, { target: ts.ScriptTarget.ES2020 });

@@ -11,7 +11,9 @@ const FIRST_SEED = Number(process.env.ASPEN_ACTOR_SEED ?? 0);
 const CALLS = 12;
 
 function assertNamed(error, suspects) {
-  assert.ok(suspects.some(({ name, risky }) => risky && error.message.includes(name)), `refused with: ${error.message}`);
+  // The helpers of a compiler do not name the #private field.
+  const isNamed = ({ name, compiled }) => error.message.includes(name) || (compiled && error.message.includes('has no #private members'));
+  assert.ok(suspects.some((suspect) => suspect.risky && isNamed(suspect)), `refused with: ${error.message}`);
 }
 
 async function exercise(node, kind, random, { fields, changes, define }, counts) {
@@ -27,6 +29,7 @@ async function exercise(node, kind, random, { fields, changes, define }, counts)
   const histories = { ada: [], bob: [] };
   const inMemory = (calls) => {
     const object = new (define())();
+    object.onLoad?.();
     for (const [method, n] of calls) object[method](n);
     return object.read();
   };
@@ -64,21 +67,31 @@ async function exercise(node, kind, random, { fields, changes, define }, counts)
   counts.classesKept++;
 }
 
-test('generated actors keep their state, or are refused by name', async (t) => {
+async function exerciseAll(t, defaults) {
   t.mock.method(console, 'error', () => {});
-  const node = await embedded(t, { defaults: '0.4' });
+  const node = await embedded(t, { defaults });
   const counts = { classesKept: 0, classesRefused: 0, callsKept: 0, callsRefused: 0 };
   const failures = [];
   const seeds = Array.from({ length: CLASSES }, (_, index) => FIRST_SEED + index).values();
   await Promise.all(Array.from({ length: 8 }, async () => {
     for (const seed of seeds) {
       const random = seeded(seed);
-      const made = randomClass(random);
+      const made = randomClass(random, defaults === '0.5');
       await exercise(node, `kind${seed}`, random, made, counts)
         .catch((error) => failures.push(`seed ${seed}: ${error.message}\n${error.actual}\n${error.expected}\n${made.source}`));
     }
   }));
   t.diagnostic(JSON.stringify(counts));
   assert.ok(failures.length === 0, `${failures.length} classes failed, first ${failures[0]}`);
+  return counts;
+}
+
+test('generated actors keep their state, or are refused by name', async (t) => {
+  const counts = await exerciseAll(t, '0.4');
   assert.ok(counts.classesKept > 2 * counts.classesRefused && counts.callsKept > 1.5 * counts.callsRefused);
+});
+
+test('so do those with declared state, hooks, caches and transient fields', async (t) => {
+  const counts = await exerciseAll(t, '0.5');
+  assert.ok(counts.classesKept > counts.classesRefused && counts.callsKept > counts.callsRefused);
 });

@@ -82,6 +82,29 @@ const FORMS = {
     await FORMS.step(flow, `${label}=${name}`, 0);
     return name;
   },
+  async handler(flow, label, count) {
+    /** @type {number[]} */
+    const items = [];
+    flow.on(label, async (item) => {
+      await FORMS.step(flow, `${label}#${item}`, 1);
+      return items.push(item);
+    });
+    await flow.condition(() => items.length >= count);
+    return items;
+  },
+  async remind(flow, label, ms) {
+    const slow = FORMS.step(flow, label, ms);
+    const { name } = await flow.select({ step: slow, timer: flow.timer(1) });
+    await FORMS.step(flow, `${label}=${name}`, 0);
+    return slow;
+  },
+  until: (flow, ms) => flow.condition(() => false, { timeoutMs: ms }),
+  async faulty(flow, label, isAwaited) {
+    const branch = Promise.reject(new RangeError(label));
+    await FORMS.step(flow, label, 0);
+    if (isAwaited) await branch.catch(() => {});
+    return label;
+  },
 };
 
 /** @type {(program: Program, flow: aspen.Workflow) => Promise<unknown>} */

@@ -2,7 +2,7 @@
 // See types/actor.d.ts.
 'use strict';
 
-const { JsonState, ownFormat } = require('./actor_state.js');
+const { DeclaredState, ownFormat, runOnLoad } = require('./actor_state.js');
 const api = require('../generated/api_gen.js');
 const { bytes, delayNanoseconds, nanoseconds, text } = require('../call.js');
 const { AspenError } = require('../error.js');
@@ -19,8 +19,9 @@ const { isObjectPrototype } = require('../base/realm.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
+/** @import { StateFormat } from './actor_state.js' */
 /** @typedef {{ owner: Owner, host: api.ActorHostHandle | null, work: bigint, context?: ActorContext }} Running */
-/** @typedef {{ methods: Set<string>, version: number, format: import('./actor_state.js').StateFormat }} Declared */
+/** @typedef {{ methods: Set<string>, version: number, format: StateFormat, hasOnLoad: boolean }} Declared */
 
 const EMPTY = new Uint8Array();
 const DELAY_MS_MAX = 2 ** 31 - 1;  // of Node's timers
@@ -125,11 +126,15 @@ function methodsOf(Class) {
  */
 function declare(Class, version, rules) {
   const methods = methodsOf(Class);
-  if (!methods.has('snapshot') || !methods.has('restore')) {
-    return { methods, version, format: new JsonState(Class, version, rules) };
+  const isDeclared = rules.get('actorState') === 'declared';
+  const declared = { methods, version, hasOnLoad: isDeclared && methods.delete('onLoad') };
+  if (methods.has('snapshot') && methods.has('restore')) {
+    for (const hook of ['snapshot', 'restore']) methods.delete(hook);
+    return { ...declared, format: ownFormat(Class, version) };
   }
-  for (const hook of ['snapshot', 'restore']) methods.delete(hook);
-  return { methods, version, format: ownFormat(Class, version) };
+  if (isDeclared) return { ...declared, format: new DeclaredState(Class, version) };
+  const { JsonState } = require('../legacy/actor_state.js');
+  return { ...declared, format: new JsonState(Class, version, rules) };
 }
 
 /** @implements {aspen.ActorHost} */
@@ -139,6 +144,7 @@ class ActorHost {
   #version;
   #methods;
   #format;
+  #hasOnLoad;
   #failures = new FailureLog();
 
   /**
@@ -147,13 +153,14 @@ class ActorHost {
    * @param {string} kind
    * @param {Declared} declared
    */
-  constructor(owner, handle, kind, { methods, version, format }) {
+  constructor(owner, handle, kind, { methods, version, format, hasOnLoad }) {
     this.kind = kind;
     this.#owner = owner;
     this.#handle = handle;
     this.#version = version;
     this.#methods = methods;
     this.#format = format;
+    this.#hasOnLoad = hasOnLoad;
     const fetch = async () => {
       /** @type {api.ActorWork[][]} */
       const batches = [];
@@ -189,7 +196,8 @@ class ActorHost {
           () => this.#run(work, context, this.#format.load(state, version))));
         api.actorHostAnswer(this.#handle, work.id, reply, after);
         if (after.length <= STATE_BYTES_MAX) [state, version] = [after, this.#version];
-      } catch (error) {
+      } catch (thrown) {
+        const error = this.#format.explain?.(thrown) ?? thrown;
         api.actorHostFail(this.#handle, work.id, describe(error));
         this.#failures.report(`${work.method} of the actor ${this.kind}/${work.actor}`, error);
       } finally {
@@ -205,6 +213,7 @@ class ActorHost {
     const args = params.length > 0 ? parse(params) : [];
     if (!Array.isArray(args)) throw new TypeError('the arguments must be a JSON array');
     const details = { kind: /** @type {const} */ ('actor_method'), name: `${this.kind}.${name}`, id: context.id };
+    if (this.#hasOnLoad) await runOnLoad(this.#format, loaded.actor);
     const result = await handling(this.#owner, details, context, () => loaded.actor[name](...args));
     return [Buffer.from(toJson(result ?? null)), this.#format.save(loaded)];
   }

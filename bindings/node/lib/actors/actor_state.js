@@ -1,17 +1,13 @@
-// Makes an actor's object from its stored JSON, and the JSON from the object. A state that would not load again as it is
-// is a loss, which the rules refuse or log with the name of the field. One that would not load at all is always refused.
-//
-// A field that the JSON lacks gets its default. So a field that has lost its default is listed under UNSET, which hosts
-// that do not know it keep like any unknown field. The entry counts only while the field is null or absent:
-//
-//     this.coupon = undefined        {"coupon":null,"$aspenUnset":{"coupon":"undefined"}}
+// Makes an actor's object from its stored state, and the state from the object.
+// A save refuses a state that would not load again as it is, with the name of the field.
 'use strict';
 
 const { aliasError, findAliases, splitIn } = require('./actor_aliases.js');
-const { HiddenState, checkPrivateFields, notSaved } = require('./actor_hidden.js');
-const { Names, fieldsOf, isOwnRecord, isRecord, rename, respeller } = require('./actor_names.js');
+const { documentOf, notFitting, notPlain, readDocument } = require('./actor_document.js');
+const { DeclaredFields, sampleOf, withRemedy } = require('./actor_fields.js');
+const { fieldsOf, isRecord, respeller } = require('./actor_names.js');
 const { unknownMarker, withUnknown } = require('./actor_unknown.js');
-const { OWN_FORMAT, copyOf, difference, isObject, isPlain, jsonForm, keepsTypes } = require('./actor_value.js');
+const { copyOf, difference, isObject, isPlain, jsonForm } = require('./actor_value.js');
 const { bytes } = require('../call.js');
 const { requireRun } = require('../base/generators.js');
 const { parse } = require('../payload/json_reader.js');
@@ -20,392 +16,175 @@ const { Mismatch, encodeError } = require('../payload/payload_errors.js');
 const { decoder } = require('../payload/schema.js');
 
 /** @import * as aspen from '../index.js' */
-/** @import { Rules } from '../base/defaults.js' */
 /** @typedef {Record<string, any>} Fields */
 /**
- * @typedef {{ load(state: Buffer | undefined, version: number): { actor: any, state?: Buffer | undefined },
- *   save(loaded: { actor: any, state?: Buffer | undefined }): Buffer }} StateFormat
+ * `contents` gives the stored fields as values that later changes do not reach. `explain` improves a method's error.
+ * @typedef {{ load(state: Buffer | undefined, version: number): { actor: any }, save(loaded: any): Buffer,
+ *   contents?(actor: any): Fields, explain?(error: unknown): unknown }} StateFormat
  */
 /**
  * @typedef {object} Loaded
- * @property {any} actor
- * @property {Set<string>} defaulted  the fields that need an entry under UNSET when they have no value
- * @property {string[]} present  the fields that had a value, if there is a schema
+ * @property {Fields} actor
+ * @property {Fields} defaults  the stored fields of a new object
+ * @property {Fields} stored  in their JSON form
+ * @property {Fields} others  the stored fields that the class does not declare
+ * @property {[name: string, how: string][]} cleared  the fields that were stored without a value
  * @property {[name: string, spelling: string][]} spellings  of the fields that were stored under another name
- * @property {ReturnType<HiddenState['watch']>} watched
  * @property {boolean} hasUnknown  whether a nested record has fields that the schema lacks
  */
 
-const UNSET = '$aspenUnset';
-
-/**
- * Removes the UNSET entries, and makes their fields undefined. Returns the entries that count.
- * @type {(stored: Fields) => Map<string, unknown>}
- */
-function takeUnset(stored) {
-  const entries = Object.entries(stored?.[UNSET] ?? {}).filter(([name]) => !Object.hasOwn(stored, name) || stored[name] === null);
-  if (stored?.[UNSET] !== undefined) delete stored[UNSET];
-  for (const [name] of entries) stored[name] = undefined;
-  return new Map(entries);
+/** @param {object} instance */
+function requireToJson({ constructor }) {
+  throw new Mismatch(`a ${constructor?.name} may have #private fields, which would not be saved; give its class a toJSON()`);
 }
 
-/** @type {(name: string, found: Mismatch) => TypeError} */
-function notPlain(name, found) {
-  const remedy = "declare its type in the class's static schema, such as 'instant', 'bigint' or (list) => new Map(list)";
-  return new TypeError(`the field ${name}${found.path} is not plain JSON: ${found.message}; ${remedy}, or ${OWN_FORMAT}`);
+/** @type {<T>(encode: () => T) => T} */
+function encoding(encode) {
+  try {
+    return encode();
+  } catch (error) {
+    throw error instanceof Mismatch ? encodeError(error) : error;
+  }
 }
 
-/** @type {(what: string, reason: Error) => TypeError} */
-const notFitting = (what, { message }) => new TypeError(
-  `${what} does not fit the class's schema: ${message}; change the value or the schema`);
+/** @type {(fields: Fields, keeps: (name: string) => boolean) => Fields} */
+const pick = (fields, keeps) => Object.fromEntries(Object.entries(fields).filter(([name]) => keeps(name)));
 
-/** @type {(fields: Fields) => Fields} */
-const asPayload = (fields) => /** @type {Fields} */ (parse(Buffer.from(toJson(fields))));
-
-class JsonState {
+/** The state of a class is its declared fields, as JSON. */
+class DeclaredState {
+  explain = withRemedy;
   #Class;
   #version;
   #decode;
   #respell;
   #markUnknown;
-  #rules;
-  /** @type {Set<string>} the fields with a warning about an alias, which need no further trial */
-  #splitFields = new Set();
-  /**
-   * `unstorable` has the fields whose default each call must replace or remove. That default is never copied or unset.
-   * @type {{ hidden: HiddenState, names: Names, unstorable: Set<string> } | undefined}
-   */
-  #layout;
+  /** @type {DeclaredFields | undefined} */
+  #inspected;
 
   /**
    * Throws if the class can never work.
    * @param {aspen.ActorClass} Class
    * @param {number} version
-   * @param {Rules} rules
    */
-  constructor(Class, version, rules) {
-    checkPrivateFields(Class, rules);
-    this.#rules = rules;
+  constructor(Class, version) {
     this.#Class = Class;
     this.#version = version;
     this.#decode = Class.schema === undefined ? undefined : decoder(Class.schema);
     this.#respell = respeller(Class.schema);
     this.#markUnknown = unknownMarker(Class.schema);
-    let hidden;
+    let sample;
     try {
-      hidden = new HiddenState(Class, rules);
+      sample = sampleOf(Class);
     } catch {
       return;  // the constructor may need currentActor(), so the first call inspects the class
     }
-    this.#layout = this.#layoutOf(hidden);
+    this.#inspected = new DeclaredFields(Class, sample);
   }
 
-  #inspect() {
-    return (this.#layout ??= this.#layoutOf(new HiddenState(this.#Class, this.#rules)));
-  }
-
-  /** @param {HiddenState} hidden */
-  #layoutOf(hidden) {
-    hidden.check();
-    const unstorable = new Set();
-    // A scalar default, such as Infinity, may be replaced by the first call.
-    for (const [name, value] of Object.entries(hidden.sample)) {
-      if (typeof value !== 'function' && (this.#decode || !isObject(value) || isPlain(value))) continue;
-      const error = typeof value === 'function'
-        ? new TypeError(`the field ${name} is a function; make it a method`)
-        : notPlain(name, new Mismatch(`its default is a ${value.constructor?.name}`));
-      this.#rules.lose(error, name);
-      unstorable.add(name);
-    }
-    return { hidden, unstorable, names: new Names([...hidden.names, ...fieldsOf(this.#Class.schema).map(([name]) => name)]) };
+  get #fields() {
+    return (this.#inspected ??= new DeclaredFields(this.#Class, sampleOf(this.#Class)));
   }
 
   /** @type {(state: Buffer | undefined, version: number) => Loaded} */
   load(state, version) {
-    const { hidden, names } = this.#inspect();
-    /** @type {any} */
-    const actor = new this.#Class();
-    const defaulted = new Set(Object.keys(actor).filter((name) => actor[name] !== undefined));
+    const actor = this.#fields.create();
+    const defaults = this.#fields.storedIn(actor);
     const current = version === this.#version;
-    let stored = /** @type {Fields} */ (state === undefined ? {} : parse(state));
-    const unset = takeUnset(stored);
     const upgrades = state !== undefined && version < this.#version && this.#Class.upgrade;
-    if (upgrades) stored = copyOf(this.#Class.upgrade?.(stored, version));  // it may return shared defaults
-    stored ??= {};
-    const spellings = names.spellingsIn(stored).filter(([, spelling]) => !(spelling in actor));
-    for (const [name, spelling] of spellings) {
-      rename(stored, spelling, name);
-      if (unset.has(spelling)) unset.set(name, unset.get(spelling));
-    }
-    const cleared = [...unset].filter(([name]) => Object.hasOwn(stored, name) && stored[name] === undefined);
-    for (const [name] of cleared) delete stored[name];
-    const hasUnknown = state !== undefined && this.#assign(actor, stored, current);
-    for (const [name, how] of cleared) {
-      defaulted.add(name);
-      if (how !== 'deleted' || !Reflect.deleteProperty(actor, name)) actor[name] = undefined;
-    }
-    this.#copyDefaults(actor, stored);
-    const watched = hidden.watch(actor, (name) => Object.hasOwn(stored, name) || unset.has(name));
-    const present = this.#decode ? Object.keys(actor).filter((name) => actor[name] !== undefined) : [];
-    return { actor, defaulted, present, spellings: current ? spellings : [], watched, hasUnknown };
-  }
-
-  /** @type {(actor: any, stored: Fields, current: boolean) => boolean} as Loaded.hasUnknown */
-  #assign(actor, stored, current) {
-    const { sample, names } = this.#inspect().hidden;
+    // It may return shared defaults.
+    const upgrade = upgrades ? (/** @type {Fields} */ old) => copyOf(this.#Class.upgrade?.(old, version)) : undefined;
+    const { stored, cleared, spellings } = readDocument(state, upgrade, this.#fields.names, actor);
+    const unset = new Map(cleared);
+    const isNew = (/** @type {string} */ name) => !Object.hasOwn(stored, name) && !unset.has(name);
     this.#respell?.(stored);
-    const decoded = this.#decode?.(stored);
-    // Other code of the same version may have fields that the schema and the class lack.
-    const kept = current || !this.#decode ? stored
-      : Object.fromEntries(Object.entries(stored).filter(([name, value]) => value !== undefined && names.includes(name)));
-    Object.assign(actor, kept, decoded);
-    // A dictionary from Object.create(null) must not inherit keys such as "constructor".
-    for (const name of Object.keys(sample)) {
-      const bare = isObject(sample[name]) && Object.getPrototypeOf(sample[name]) === null;
-      if (bare && isRecord(actor[name]) && isPlain(actor[name])) Object.setPrototypeOf(actor[name], null);
+    const decoded = state && this.#decode?.({ ...this.#formsOf(pick(defaults, isNew)), ...stored });
+    for (const name of Object.keys(defaults)) {
+      if (isNew(name)) actor[name] = this.#ownCopy(defaults, name);
+      else if (unset.get(name) === 'deleted') delete actor[name];
+      else if (unset.has(name)) actor[name] = undefined;
+      else actor[name] = this.#likeDefault(defaults[name], decoded && Object.hasOwn(decoded, name) ? decoded[name] : stored[name]);
     }
-    return current && Boolean(this.#markUnknown?.(stored, decoded));
+    // After an upgrade, the schema says which fields are left.
+    const others = current || !this.#decode ? pick(stored, (name) => !Object.hasOwn(defaults, name)) : {};
+    const hasUnknown = current && Boolean(this.#markUnknown?.(stored, decoded));
+    return { actor, defaults, stored, others, cleared, spellings: current ? spellings : [], hasUnknown };
   }
 
-  /**
-   * A default may be an object that all actors share.
-   * @type {(actor: any, stored: Fields) => void}
-   */
-  #copyDefaults(actor, stored) {
-    for (const name of Object.keys(actor)) {
-      if (!isObject(actor[name]) || Object.hasOwn(stored, name) || this.#inspect().unstorable.has(name)) continue;
-      /** @type {object[]} */
-      const opaque = [];
-      actor[name] = copyOf(actor[name], opaque);
-      if (opaque.length > 0) actor[name] = this.#rebuilt(actor, name) ?? actor[name];
-    }
+  /** @type {(fields: Fields) => Fields} as a schema takes them */
+  #formsOf(fields) {
+    return jsonForm(pick(fields, (name) => fields[name] !== undefined));
   }
 
-  /** @type {(actor: any, name: string) => unknown} a field as the schema makes it, which also copies private contents */
-  #rebuilt(actor, name) {
+  /** @type {(initial: unknown, value: unknown) => unknown} a dictionary from Object.create(null) must inherit no keys */
+  #likeDefault(initial, value) {
+    const isBare = isObject(initial) && Object.getPrototypeOf(initial) === null;
+    return isBare && isRecord(value) && isPlain(value) ? Object.setPrototypeOf(value, null) : value;
+  }
+
+  /** @type {(defaults: Fields, name: string) => unknown} a default may be an object that all actors share */
+  #ownCopy(defaults, name) {
+    /** @type {object[]} */
+    const instances = [];
+    const copy = copyOf(defaults[name], instances);
+    if (instances.length === 0) return copy;
     try {
       const type = fieldsOf(this.#Class.schema).find(([field]) => field === name)?.[1];
-      const value = type ? decoder(type)(jsonForm(actor[name])) : this.#decode?.(jsonForm({ ...actor }))[name];
-      return difference(actor[name], value, true) ? undefined : value;
+      const rebuilt = type ? decoder(type)(jsonForm(copy)) : this.#decode?.(this.#formsOf(defaults))[name];
+      return difference(copy, rebuilt, true) ?? difference(copy, rebuilt) ? copy : rebuilt;
     } catch {
-      return undefined;  // the call may still replace it, and save() judges the result
+      return copy;  // the call may still replace it, and save() judges the result
     }
+  }
+
+  /** @type {(actor: Fields) => Fields} */
+  contents(actor) {
+    return encoding(() => copyOf(jsonForm(this.#fields.storedIn(actor))));
   }
 
   /** @type {(loaded: Loaded) => Buffer} */
   save(loaded) {
-    try {
-      return this.#save(loaded);
-    } catch (error) {
-      throw error instanceof Mismatch ? encodeError(error) : error;
-    }
-  }
-
-  /** @type {(loaded: Loaded) => Buffer} */
-  #save(loaded) {
-    const { actor } = loaded;
-    const { hidden } = this.#inspect();
-    const changed = hidden.changed(actor, loaded.watched);
-    /** @type {Fields} */
-    const fields = { ...actor };
-    for (const symbol of Object.getOwnPropertySymbols(fields)) Reflect.deleteProperty(fields, symbol);
-    if (Object.hasOwn(fields, UNSET)) throw new TypeError(`the field ${UNSET} is reserved; rename it`);
-    const state = changed.length > 0 ? this.#encodeWithHidden(loaded, fields, changed) : this.#encode(loaded, fields);
-    if (hidden.accessors.length > 0) {
-      const next = this.load(state, this.#version).actor;
-      for (const name of hidden.accessors) {
-        if (difference(actor[name], next[name])) this.#rules.lose(notSaved(`the accessor ${name}`), name);
-      }
-    }
-    this.#checkAliases(changed.reduce((all, name) => ({ ...all, [name]: actor[name] }), fields), state);
+    const { actor, defaults, others, spellings } = loaded;
+    this.#fields.refuseOthers(actor, defaults);
+    const fields = this.#fields.storedIn(actor);
+    const form = encoding(() => jsonForm(fields, requireToJson));
+    const document = documentOf(this.#Class.schema, { ...form, ...others }, this.#unset(loaded), spellings);
+    const state = Buffer.from(encoding(() => toJson(document)));
+    // Plain JSON is its own form. Equal bytes prove nothing with a schema: 20 and 20n have the same JSON.
+    const reloaded = form === fields && !this.#decode ? undefined : this.#verify(fields, state);
+    const aliases = findAliases(fields);
+    const [split] = reloaded ? splitIn(aliases, reloaded) : aliases;
+    if (split) throw aliasError(split);
     if (!loaded.hasUnknown) return state;
-    for (const [name, spelling] of loaded.spellings) fields[spelling] ??= fields[name];
+    for (const [name, spelling] of spellings) fields[spelling] ??= fields[name];
     return Buffer.from(toJson(withUnknown(fields, parse(state))));
   }
 
-  /**
-   * Reports each object that is stored twice, unless a load makes it one object again.
-   * @type {(fields: Fields, state: Buffer) => void}
-   */
-  #checkAliases(fields, state) {
-    if (!this.#rules.checksAllLosses) return;
-    const aliases = findAliases(fields).filter(({ field }) => !this.#splitFields.has(field));
-    if (aliases.length === 0) return;
-    for (const alias of splitIn(aliases, this.load(state, this.#version).actor)) {
-      if (this.#splitFields.has(alias.field)) continue;
-      // Other names may be the keys of a map.
-      this.#rules.lose(aliasError(alias), this.#inspect().names.find(alias.field) ?? 'an alias', true);
-      this.#splitFields.add(alias.field);
+  /** @type {(loaded: Loaded) => [name: string, how: string][]} the fields that have lost their value */
+  #unset({ actor, defaults, stored, cleared }) {
+    const unset = new Map(cleared);
+    for (const name of Object.keys(defaults)) {
+      if (!Object.hasOwn(actor, name)) unset.set(name, 'deleted');
+      else if (actor[name] !== undefined) unset.delete(name);
+      else if (defaults[name] !== undefined || Object.hasOwn(stored, name) || unset.has(name)) unset.set(name, 'undefined');
     }
+    return [...unset].sort();
   }
 
-  /**
-   * A hidden field is stored as it is, or left out.
-   * @type {(loaded: Loaded, fields: Fields, changed: string[]) => Buffer}
-   */
-  #encodeWithHidden(loaded, fields, changed) {
-    /** @type {(names: string[]) => Buffer} */
-    const encodeWith = (names) => {
-      const state = this.#encode(loaded, { ...fields, ...Object.fromEntries(names.map((name) => [name, loaded.actor[name]])) });
-      if (names.length > 0) this.#rules.conflict('actorState', `the field ${names[0]} is stored, but release 0.2 left it out`);
-      return state;
-    };
+  /** @type {(fields: Fields, state: Buffer) => Fields} the object that `state` loads as */
+  #verify(fields, state) {
+    let reloaded;
     try {
-      return encodeWith(changed);
-    } catch (error) {
-      if (this.#rules.refusesLoss) throw error;
-    }
-    let state = encodeWith([]);
-    const kept = [];
-    for (const name of changed) {
-      try {
-        state = encodeWith([...kept, name]);
-        kept.push(name);
-      } catch {
-        this.#rules.lose(notSaved(`the field ${name}`), name);
-      }
-    }
-    return state;
-  }
-
-  /** @type {(loaded: Loaded, fields: Fields) => Buffer} */
-  #encode(loaded, fields) {
-    // By the payload rule, such a field chooses the whole state.
-    if (this.#inspect().unstorable.has('toJSON')) {
-      this.#decodeSaved(asPayload(fields));
-      return Buffer.from(toJson(fields));
-    }
-    const { form, whole } = this.#formOf(loaded.actor, fields);
-    const unset = this.#unset(loaded, fields, form);
-    const state = Buffer.from(toJson(this.#document(form, unset, loaded.spellings)));
-    // Equal bytes prove nothing with a schema: 20 and 20n have the same JSON.
-    if (form !== fields || this.#decode) this.#verify(loaded.actor, whole, form);
-    if (unset.length === 0 || this.#acceptsUnset(form, unset)) return state;
-    return Buffer.from(toJson(this.#document(form, [], loaded.spellings)));
-  }
-
-  /**
-   * The JSON form of all fields, and those fields of which it leaves nothing out.
-   * @type {(actor: object, fields: Fields) => { form: Fields, whole: Fields }}
-   */
-  #formOf(actor, fields) {
-    try {
-      return { form: jsonForm(fields), whole: fields };
-    } catch (error) {
-      if (this.#rules.refusesLoss) throw error;
-    }
-    const [form, whole] = [{ ...fields }, { ...fields }];
-    for (const [name, value] of Object.entries(fields)) {
-      try {
-        form[name] = jsonForm({ [name]: value })[name];
-      } catch (error) {
-        if (!(error instanceof Mismatch)) throw error;
-        form[name] = this.#lose(actor, name, error, encodeError(error));
-        delete whole[name];
-      }
-    }
-    return { form, whole };
-  }
-
-  /**
-   * A field's form by the payload rule. Throws `error` if the rules refuse the loss, or if that rule does not apply.
-   * @type {(actor: Fields, name: string, reason: Mismatch, error: Error) => unknown}
-   */
-  #lose(actor, name, reason, error) {
-    let form;
-    try {
-      form = asPayload({ [name]: actor[name] })[name];
-    } catch {
-      throw error;
-    }
-    if (!Object.prototype.propertyIsEnumerable.call(actor, name) || !(this.#decode || keepsTypes(actor[name]))) throw error;
-    this.#rules.lose(error, this.#inspect().names.find(name) ?? reason.message);  // other names may be the keys of a map
-    return form;
-  }
-
-  /**
-   * The fields without a value that loading would otherwise fill.
-   * @type {(loaded: Loaded, fields: Fields, form: Fields) => [name: string, how: string][]}
-   */
-  #unset({ defaulted, present }, fields, form) {
-    const { hidden, names, unstorable } = this.#inspect();
-    const filled = new Set(defaulted);
-    for (const name of hidden.names) if (Object.hasOwn(fields, name) && hidden.sample[name] !== undefined) filled.add(name);
-    // The schema may have a default of its own.
-    for (const name of present) if (fields[name] === undefined && this.#decodeSaved(form)[name] !== undefined) filled.add(name);
-    // An undeclared field must not be taken for a declared one that has no value.
-    for (const key in fields) {
-      const name = names.find(key);
-      if (name !== undefined && name !== key) filled.add(name);
-    }
-    for (const name of unstorable) filled.delete(name);
-    return [...filled].filter((name) => !Object.hasOwn(fields, name) || fields[name] === undefined).sort()
-      .map((name) => [name, Object.hasOwn(fields, name) ? 'undefined' : 'deleted']);
-  }
-
-  /**
-   * What is stored. A field keeps its stored spelling, for the hosts that wrote it.
-   * @type {(form: Fields, unset: [string, string][], spellings: [string, string][]) => Fields}
-   */
-  #document(form, unset, spellings) {
-    if (unset.length === 0 && spellings.length === 0) return form;
-    const { schema } = this.#Class;
-    const document = { ...form };
-    // With null, a host that does not know UNSET does not bring the default back either.
-    for (const [name] of unset) {
-      if (schema === undefined || (isOwnRecord(schema) && !Object.hasOwn(Object(schema), name))) document[name] = null;
-      else delete document[name];
-    }
-    const spelled = new Map(spellings.filter(([, spelling]) => !Object.hasOwn(form, spelling)));
-    /** @type {(entries: [string, unknown][]) => Fields} */
-    const respelled = (entries) => Object.fromEntries(entries.map(([name, value]) => [spelled.get(name) ?? name, value]));
-    return { ...respelled(Object.entries(document)), [UNSET]: unset.length > 0 ? respelled(unset) : undefined };
-  }
-
-  /**
-   * Finds the fields that loading would change.
-   * @type {(actor: object, fields: Fields, form: Fields) => void}
-   */
-  #verify(actor, fields, form) {
-    const decoded = this.#decodeSaved(form);
-    for (const name of Object.keys(fields)) {
-      if (fields[name] === undefined) continue;
-      const declared = Object.hasOwn(decoded, name);
-      const found = difference(fields[name], declared ? decoded[name] : form[name], true);
-      if (!found) continue;
-      // The schema may convert a default, such as 0 to 0n.
-      if (declared && !isObject(fields[name]) && fields[name] === this.#inspect().hidden.sample[name]) continue;
-      this.#lose(actor, name, found, declared ? notFitting(`the field ${name}${found.path}`, found) : notPlain(name, found));
-    }
-  }
-
-  /**
-   * A host that does not know UNSET passes it to the schema, which may be strict.
-   * @type {(form: Fields, unset: [string, string][]) => boolean}
-   */
-  #acceptsUnset(form, unset) {
-    try {
-      if (this.#decode) this.#decodeSaved(this.#document(form, unset, []));
-      return true;
-    } catch (cause) {
-      const remedy = 'use null, or let the schema accept unknown fields';
-      this.#rules.lose(new TypeError(`the field ${unset[0][0]} would get its default back; ${remedy}`, { cause }), unset[0][0]);
-      return false;
-    }
-  }
-
-  /** @type {(form: Fields) => Fields} */
-  #decodeSaved(form) {
-    try {
-      return { ...this.#decode?.(Object.fromEntries(Object.entries(form).filter(([, value]) => value !== undefined))) };
-    } catch {
-      // The schema may have refused a nested field that is undefined, which the stored JSON lacks.
-    }
-    try {
-      return { ...this.#decode?.(asPayload(form)) };
+      reloaded = this.load(state, this.#version).actor;
     } catch (error) {
       throw notFitting('the state', /** @type {Error} */ (error));
     }
+    for (const [name, value] of Object.entries(fields)) {
+      const next = reloaded[name];
+      // The first compares what toJSON() shows of an instance, and the second its public fields.
+      const found = difference(value, next, true) ?? difference(value, next);
+      if (found) throw this.#decode ? notFitting(`the field ${name}${found.path}`, found) : notPlain(name, found);
+    }
+    return reloaded;
   }
 }
 
@@ -420,6 +199,7 @@ const ownFormat = (Class, ownVersion) => ({
     if (state !== undefined) requireRun(actor.restore(state, version), 'restore()');
     return { actor, state };
   },
+  contents: (actor) => ({ 'snapshot()': Buffer.from(bytes(actor.snapshot(), 'the result of snapshot()')) }),
   save(loaded) {
     const state = Buffer.from(bytes(loaded.actor.snapshot(), 'the result of snapshot()'));
     if (loaded.state?.equals(state)) return state;
@@ -432,4 +212,14 @@ const ownFormat = (Class, ownVersion) => ({
   },
 });
 
-module.exports = { JsonState, ownFormat };
+/** @type {(format: StateFormat, actor: any) => Promise<void>} */
+async function runOnLoad(format, actor) {
+  const before = format.contents?.(actor) ?? {};
+  requireRun(await actor.onLoad(), 'onLoad()');
+  const after = format.contents?.(actor) ?? {};
+  const changed = Object.keys(before).find((name) => difference(before[name], after[name]));
+  if (changed === undefined) return;
+  throw new TypeError(`onLoad() has changed ${changed}, which is stored; change it in a method, or declare it with aspen.transient()`);
+}
+
+module.exports = { DeclaredState, ownFormat, runOnLoad };

@@ -7,17 +7,12 @@ const { DEPTH_MAX, receivedInstants, requireRecord, writeInstant } = require('..
 const { Mismatch, TooDeep } = require('../payload/payload_errors.js');
 const { hasBaseClass, isPlain } = require('../base/realm.js');
 
+/** @typedef {(instance: object) => void} Check throws a Mismatch if its public fields may not be all of its state */
+
 const OWN_FORMAT = 'define snapshot() and restore()';
-// A use of a #private field, its declaration, and its use after TypeScript or esbuild turned it into a WeakMap.
-const PRIVATE_USE = /\bthis\.(#[\w$]+)(?![\w$]|\s*\()/;
-const PRIVATE_DECLARATION = /[{};\n]\s*(#[\w$]+)\s*[=;\n](?=[^]*\.\1(?![\w$]|\s*\())/;
-const COMPILED_USE = /(?:PrivateFieldGet\)?|__privateGet)\(this, ([\w$]+)(?:, "f")?\)/;
 
 /** @type {(this: object, key: string) => unknown} several times faster than reading the descriptor */
 const getterOf = Reflect.get(Object.prototype, '__lookupGetter__');
-
-/** @type {WeakMap<object, boolean>} by prototype */
-const privateClasses = new WeakMap();
 
 /** @type {(value: unknown) => value is Record<PropertyKey, any>} */
 const isObject = (value) => typeof value === 'object' && value !== null;
@@ -33,50 +28,17 @@ const haveSameClass = (one, other) => Object.getPrototypeOf(one) === Object.getP
 const hasBehaviour = (value) => typeof value === 'function'
   || (isObject(value) && !(isPlain(value) || isMap(value) || isSet(value) || isDate(value) || isUint8Array(value)));
 
-/** @type {(value: any, seen?: Set<unknown>) => boolean} */
-function isData(value, seen = new Set()) {
-  if (hasBehaviour(value)) return false;
-  if (!isObject(value) || seen.has(value) || isUint8Array(value)) return true;
-  seen.add(value);
-  return (isMap(value) || isSet(value) ? [...value] : Object.values(value)).every((item) => isData(item, seen));
-}
-
-/** @type {(value: unknown, seen?: Set<unknown>) => boolean} whether JSON brings its types back without a schema */
-function keepsTypes(value, seen = new Set()) {
-  if (typeof value === 'bigint') return !Number.isSafeInteger(Number(value));
-  if (!isObject(value) || seen.has(value)) return true;
-  seen.add(value);
-  return (Array.isArray(value) || isPlain(value)) && Object.values(value).every((item) => keepsTypes(item, seen));
-}
-
-/** @type {(Class: unknown, patterns: RegExp[]) => string | undefined} */
-function privateFieldOf(Class, patterns) {
-  if (typeof Class !== 'function') return undefined;
-  const source = Function.prototype.toString.call(Class);
-  return patterns.map((pattern) => pattern.exec(source)?.[1]).find(Boolean)
-    ?? privateFieldOf(Object.getPrototypeOf(Class), patterns);
-}
-
-/** @type {(instance: object) => boolean} */
-function hasPrivateFields(instance) {
-  const prototype = Object.getPrototypeOf(instance);
-  if (!privateClasses.has(prototype)) {
-    privateClasses.set(prototype, Boolean(privateFieldOf(prototype.constructor, [PRIVATE_USE, COMPILED_USE])));
-  }
-  return Boolean(privateClasses.get(prototype));
-}
-
 /** @type {(key: PropertyKey, what: string) => Mismatch} */
 const notSaved = (key, what) => new Mismatch(`${what} would not be saved; use an ordinary field of an object`).under(key);
 
-/** @type {(list: any[], depthLeft: number) => unknown[]} */
-function listForm(list, depthLeft) {
+/** @type {(list: any[], check: Check, depthLeft: number) => unknown[]} */
+function listForm(list, check, depthLeft) {
   let form = list;
   for (let i = 0; i < list.length; i++) {
     const value = list[i];
     if (value === undefined) throw new Mismatch('undefined has no JSON form; use null instead').under(i);
     if (isScalar(value)) continue;
-    const item = memberForm(i, value, depthLeft);
+    const item = memberForm(i, value, check, depthLeft);
     if (item === value) continue;
     if (form === list) form = Array.from(list);
     form[i] = item;
@@ -86,8 +48,8 @@ function listForm(list, depthLeft) {
   throw notSaved(Object.keys(list)[list.length], 'a property of an array');
 }
 
-/** @type {(record: Record<string, any>, depthLeft: number) => object} */
-function recordForm(record, depthLeft) {
+/** @type {(record: Record<string, any>, check: Check, depthLeft: number) => object} */
+function recordForm(record, check, depthLeft) {
   let form = record;
   let count = 0;
   for (const key in record) {
@@ -95,7 +57,7 @@ function recordForm(record, depthLeft) {
     if (getterOf.call(record, key)) throw notSaved(key, 'a getter');
     const value = record[key];
     if (isScalar(value)) continue;
-    const item = memberForm(key, value, depthLeft);
+    const item = memberForm(key, value, check, depthLeft);
     if (item === value) continue;
     if (form === record) form = { ...record };
     form[key] = item;
@@ -105,10 +67,10 @@ function recordForm(record, depthLeft) {
   throw notSaved(hidden ?? '', 'a symbol or a property that is not enumerable');
 }
 
-/** @type {(key: string | number, value: unknown, depthLeft: number) => unknown} */
-function memberForm(key, value, depthLeft) {
+/** @type {(key: string | number, value: unknown, check: Check, depthLeft: number) => unknown} */
+function memberForm(key, value, check, depthLeft) {
   try {
-    return jsonForm(value, depthLeft - 1);
+    return jsonForm(value, check, depthLeft - 1);
   } catch (error) {
     throw error instanceof Mismatch ? error.under(key) : error;
   }
@@ -117,37 +79,38 @@ function memberForm(key, value, depthLeft) {
 /**
  * What parsing the value's JSON would give, which is the value itself if it is plain JSON. A Set is a list of its items,
  * and a Map of its entries. Scalars without a JSON form are left for toJson to refuse.
- * @type {(value: any, depthLeft?: number) => any}
+ * @type {(value: any, check?: Check, depthLeft?: number) => any}
  */
-function jsonForm(value, depthLeft = DEPTH_MAX) {
+function jsonForm(value, check = () => {}, depthLeft = DEPTH_MAX) {
   if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : value;
   if (typeof value === 'function') throw new Mismatch('a function would not be saved; make it a method');
   if (!isObject(value)) return value;
   if (depthLeft <= 0) throw new TooDeep(`nested more than ${DEPTH_MAX} levels deep, or circular`);
-  if (isPlain(value)) return Array.isArray(value) ? listForm(value, depthLeft) : recordForm(value, depthLeft);
+  if (isPlain(value)) return Array.isArray(value) ? listForm(value, check, depthLeft) : recordForm(value, check, depthLeft);
   if (isDate(value)) return writeInstant(value).slice(1, -1);
   if (isUint8Array(value) || isAnyArrayBuffer(value)) return Buffer.from(/** @type {any} */ (value)).toString('base64');
   if (typeof value.toJSON === 'function') {
     const json = value.toJSON();
-    return jsonForm(json === value ? { ...value } : json, depthLeft);
+    return jsonForm(json === value ? { ...value } : json, check, depthLeft);
   }
   if (isBoxedPrimitive(value)) return jsonForm(value.valueOf());
-  if (isMap(value) || isSet(value) || Array.isArray(value)) return listForm([...value], depthLeft);
+  if (isMap(value) || isSet(value) || Array.isArray(value)) return listForm([...value], check, depthLeft);
   requireRecord(value, Object.keys(value));
-  if (hasPrivateFields(value)) throw new Mismatch('its #private fields would not be saved; give its class a toJSON()');
-  return recordForm(Object.fromEntries(Object.entries(value)), depthLeft);
+  check(value);
+  return recordForm(Object.fromEntries(Object.entries(value)), check, depthLeft);
 }
 
 /**
  * A deep copy. An object whose contents are out of reach is used as it is, and added to `opaque`.
- * @type {(value: any, opaque?: object[], copies?: Map<object, unknown>) => any}
+ * `hidesState` says that of an instance; by default any may have #private fields.
+ * @type {(value: any, opaque?: object[], hidesState?: (instance: object) => boolean, copies?: Map<object, unknown>) => any}
  */
-function copyOf(value, opaque = [], copies = new Map()) {
+function copyOf(value, opaque = [], hidesState = hasBehaviour, copies = new Map()) {
   if (!isObject(value)) return value;
   if (copies.has(value)) return copies.get(value);
   if (isUint8Array(value)) return Uint8Array.prototype.slice.call(value);
   const builtIn = Object.prototype.toString.call(value) !== '[object Object]' && !Array.isArray(value);
-  if (!isPlain(value) && ((builtIn && hasBehaviour(value)) || hasPrivateFields(value))) {
+  if (!isPlain(value) && ((builtIn && hasBehaviour(value)) || hidesState(value))) {
     opaque.push(value);
     return value;
   }
@@ -155,7 +118,7 @@ function copyOf(value, opaque = [], copies = new Map()) {
     : Array.isArray(value) ? new Array(value.length) : {};
   copies.set(value, copy);
   /** @type {(item: unknown) => unknown} */
-  const inner = (item) => copyOf(item, opaque, copies);
+  const inner = (item) => copyOf(item, opaque, hidesState, copies);
   if (isMap(copy)) for (const [key, item] of /** @type {any} */ (value)) copy.set(inner(key), inner(item));
   if (isSet(copy)) for (const item of /** @type {any} */ (value)) copy.add(inner(item));
   if (isDate(value) && isDate(copy) && receivedInstants.has(value)) receivedInstants.set(copy, `${receivedInstants.get(value)}`);
@@ -210,6 +173,7 @@ function difference(left, loaded, lenient = false, outer = []) {
 /** @type {(left: any, loaded: any, lenient: boolean, outer: object[]) => Mismatch | undefined} */
 function memberDifference(left, loaded, lenient, outer) {
   for (const key of new Set([...Reflect.ownKeys(left), ...Reflect.ownKeys(loaded)])) {
+    if (typeof key === 'symbol' && isUnknown(key)) continue;
     const found = difference(left[key], loaded[key], lenient, outer);
     if (found) return found.under(key);
   }
@@ -241,7 +205,4 @@ function jsonDifference(left, loaded) {
   return undefined;
 }
 
-module.exports = {
-  OWN_FORMAT, PRIVATE_DECLARATION, PRIVATE_USE,
-  copyOf, difference, hasBehaviour, hasPrivateFields, isData, isObject, isPlain, jsonForm, keepsTypes, privateFieldOf,
-};
+module.exports = { OWN_FORMAT, copyOf, difference, hasBehaviour, isObject, isPlain, jsonForm };

@@ -13,9 +13,10 @@ const { shareClasses } = require('../base/shared.js');
 
 /**
  * In a workflow, `routine` is the function or the compensation that the code belongs to. `step` is set in a step and in
- * a compensation, and `inStep` only in a step.
+ * a compensation, and `inStep` only in a step. In a signal's handler, `handled` is the command that received it.
  * @typedef {{ owner: Owner, kind: string, handle: api.JobsWorkerHandle, token: bigint,
- *   routine?: import('../workflows/workflow_routine.js').Routine, step?: aspen.StepContext, inStep?: boolean }} Handling
+ *   routine?: import('../workflows/workflow_routine.js').Routine, step?: aspen.StepContext, inStep?: boolean,
+ *   handled?: import('../workflows/workflow_command.js').Command }} Handling
  */
 
 /** The attempt whose handler is running, so that the engine knows who waits for a job. */

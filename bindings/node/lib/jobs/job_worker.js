@@ -19,14 +19,11 @@ const { isPromise } = require('../base/realm.js');
 /** @import { Rules } from '../base/defaults.js' */
 /** @import { Owner } from '../base/operation.js' */
 
-const FINALLY = /\}\s*finally\s*\{|\.finally\(/;
-
 /** @implements {aspen.Worker} */
 class JobWorker {
   #handle;
   #handler;
   #rules;
-  #hasFinally;
   #ended;
   #owner;
   #kind;
@@ -45,7 +42,6 @@ class JobWorker {
     this.#handle = handle;
     this.#handler = handler;
     this.#rules = rules;
-    this.#hasFinally = FINALLY.test(Function.prototype.toString.call(requestTypes.get(handler)?.handler ?? handler));
     this.#owner = owner;
     this.#kind = kind;
     const fetch = () => invoke(api.jobsWorkerNext, handle, {});
@@ -66,7 +62,7 @@ class JobWorker {
     const what = `attempt ${request.attempt} of job ${request.id}`;
     const context = { owner: this.#owner, kind: this.#kind, handle: this.#handle, token: request.token };
     const workflow = this.#rules && new WorkflowRun(context, request, this.#rules.forRun(request),
-      (error) => this.#failures.report(`a branch that nothing awaited in ${what}`, error));
+      (part, error) => this.#failures.report(`${part} in ${what}`, error));
     const attempt = workflow
       ? new Workflow(this.#handle, request, controller, workflow)
       : new Attempt(this.#handle, request, controller);
@@ -96,8 +92,8 @@ class JobWorker {
       api.jobsWorkerFailTraced(this.#handle, request.token, describe(error), stopped ? '' : stackOf(error), false,
         forbidsRetry(error));
     }
-    if (workflow?.dropped && this.#hasFinally) {
-      workflow.rules.conflict('onWait', 'a wait runs no `finally` block of the function, but release 0.2 ran them');
+    if (workflow?.dropped) {
+      workflow.inference?.warnOfFinally(workflow.rules, requestTypes.get(this.#handler)?.handler ?? this.#handler);
     }
     lifetime?.end();
     this.#running.delete(request.token);

@@ -60,6 +60,14 @@ class Job {
     await named.jobsSignal(this.#owner.handle, this.id, name, ...encodeValue(value), options);
   }
 
+  /** @type {(name: string, value?: unknown, options?: aspen.CallOptions & { returns?: aspen.Schema }) => Promise<any>} */
+  async request(name, value, options) {
+    const { returns, ...call } = knownOptions(options, 'returns');
+    const read = replyReader(returns);
+    const { data, json } = await named.jobsSendRequest(this.#owner.handle, this.id, name, ...encodeValue(value), call);
+    return read(data, json);
+  }
+
   [PARTY]() {
     return [`${this.id}.job`, 0n];
   }

@@ -6,7 +6,7 @@
 
 const { dirname } = require('node:path');
 
-const { callerOf } = require('../base/caller.js');
+const { callerOf } = require('./caller.js');
 const { isRoot, splitObject } = require('../workflows/step_notes.js');
 
 /**

@@ -5,6 +5,9 @@ import type { Schema } from './schema.js';
 /**
  * A kind of actor. Its methods, except those that begin with `_`, can be called from any node, and may be async. Its
  * state is the JSON of its public fields. For another format, define `snapshot()` and `restore(state, version)`.
+ *
+ * With the 0.5 defaults, the fields are those of a new object, and any other property or #private member is refused.
+ * A method `onLoad()` runs before each call, to rebuild the `transient` fields. It cannot be called remotely.
  */
 export interface ActorClass {
   new (): object;
@@ -17,6 +20,9 @@ export interface ActorClass {
   upgrade?(state: any, version: number): unknown;
 }
 
+/** Declares a field that is not stored: `index = aspen.transient(() => new Map())`. It needs the 0.5 defaults. */
+export function transient<T>(make: () => T): T;
+
 /** The methods of `T`, each returning a promise. */
 export type ActorProxy<T> = {
   readonly [Name in keyof T as T[Name] extends (...args: never) => unknown ? Name : never]:
@@ -25,10 +31,11 @@ export type ActorProxy<T> = {
 
 export interface ActorOptions extends LossOptions {
   /**
+   * 'declared', the default of release 0.5, stores the fields of a new object. It refuses every loss, whatever `lossyValues` is.
    * 'attributes' also stores data on the prototype and in fields that are not enumerable, once a call changes it.
    * 'fields', the default of release 0.2, stores only enumerable fields.
    */
-  actorState?: 'fields' | 'attributes' | 'stored' | undefined;
+  actorState?: 'fields' | 'attributes' | 'stored' | 'declared' | undefined;
   /** Raise it when stored states need `upgrade`. */
   version?: number;
   /** For all methods, or by method. One that outlasts it fails with DEADLINE_EXCEEDED and changes nothing. */

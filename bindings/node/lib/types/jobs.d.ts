@@ -157,8 +157,14 @@ export interface Job {
   terminate(reason?: string, options?: CallOptions): Promise<boolean>;
   /** Runs a failed, cancelled or paused job again. Errors: INVALID_ARGUMENT for any other job. */
   retry(options?: CallOptions): Promise<void>;
-  /** Sends a workflow a value of up to 64 KiB, which is kept until it calls `flow.wait(name)`. */
+  /** Sends a workflow a value of up to 64 KiB, which is kept until `flow.on` or `flow.wait` receives it. */
   signal(name: string, value?: unknown, options?: CallOptions): Promise<void>;
+  /**
+   * Sends a signal, and resolves to the result of its `flow.on` handler. After a timeout, the handler may still run.
+   * Errors: REMOTE_ERROR if the handler refuses the signal; CANCELLED if the job ends without a reply.
+   */
+  request<const S extends Schema>(name: string, value: unknown, options: CallOptions & Returns<S>): Promise<Infer<S>>;
+  request(name: string, value?: unknown, options?: CallOptions): Promise<unknown>;
   /** The steps, signals, sleeps, children and attempts of its current run, oldest first. */
   history(options?: CallOptions): Promise<JobEvent[]>;
   /** The value that the workflow has published with `flow.set`, or undefined. It needs no worker. */

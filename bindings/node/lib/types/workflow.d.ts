@@ -96,6 +96,14 @@ export interface Workflow extends JobAttempt {
    */
   wait<const S extends Schema>(name: string, options: { timeoutMs?: number } & Returns<S>): Promise<Infer<S>>;
   wait(name: string, options?: { timeoutMs?: number }): Promise<unknown>;
+  /**
+   * Calls `handler` for each signal `name`, one at a time and in order. It may use the flow, and may be `typed`.
+   * `job.request` gets its result. A PermanentError refuses the signal, and another error pauses the run.
+   * The run ends only when its handlers have had every signal. Throws if the name has a handler already.
+   */
+  on(name: string, handler: (value: any) => unknown): void;
+  /** True once handlers or other branches have made `predicate()` true, and false at the timeout. It takes no signal. */
+  condition(predicate: () => unknown, options?: { timeoutMs?: number }): FlowHandle<boolean>;
   /** Submits a child job, once, and resolves to its id. It is cancelled if this workflow ends first. */
   start(kind: string, payload?: unknown, options?: ChildOptions): Promise<string>;
   /** The result of a child. Frees the worker until it ends. Errors: REMOTE_ERROR if it failed or was cancelled. */
@@ -123,8 +131,10 @@ export interface Workflow extends JobAttempt {
   ): FlowHandle<Infer<S>>;
   childOf(kind: string, payload?: unknown, options?: ChildOptions & Timed & Compensated<unknown>): FlowHandle<unknown>;
   /**
-   * The choice that ends first, or its error. The flow's other handles and promises are withdrawn, unless something else
-   * awaits them: a wait then takes no signal, until it is awaited or selected again. Any other promise goes on.
+   * The choice that ends first, or its error. The flow's own losing handles are withdrawn, unless something else awaits
+   * them: a wait then takes no signal, until it is awaited or selected again.
+   * With the 0.5 defaults, a losing step and any other promise go on. With the 0.4 defaults, a wait that a losing async
+   * function awaits is withdrawn too.
    */
   select<Choices extends Record<string, PromiseLike<unknown>>>(choices: Choices): Promise<Selected<Choices>>;
 
@@ -132,7 +142,10 @@ export interface Workflow extends JobAttempt {
   actor<T = Record<string, (...args: any[]) => any>>(kind: string, id: string, options?: Timed & { returns?: Schema }): ActorProxy<T>;
   /** Sends a signal to another workflow, once. */
   signalJob(job: string, name: string, value?: unknown): Promise<void>;
-  /** Refuses further signals. From then on, a wait fails with DEADLINE_EXCEEDED if no signal is left. */
+  /**
+   * Refuses further signals. From then on, a wait fails with DEADLINE_EXCEEDED if no signal is left.
+   * Outside a handler, it resolves when the handlers have had the signals that were left.
+   */
   closeSignals(): Promise<void>;
   /** The time. It is recorded as a step, so a replay gets the same. */
   now(): Promise<Date>;
@@ -148,6 +161,9 @@ export interface Workflow extends JobAttempt {
   version(name: string): Promise<boolean>;
   /** Lets the following steps `name` use what was recorded under the name `former`. */
   renamed(former: string, name: string): void;
-  /** Starts the workflow again, under its id, with `payload` and no steps. Unreceived signals stay. */
+  /**
+   * Starts the workflow again, under its id, with `payload` and no steps. Unreceived signals stay.
+   * Running handlers finish first, and `payload` is encoded after that.
+   */
   continueAsNew(payload?: unknown): Promise<never>;
 }

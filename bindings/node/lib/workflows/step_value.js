@@ -6,7 +6,6 @@
 
 const { isUint8Array } = require('node:util/types');
 const { decodeValue, encodeValue } = require('../jobs/job_attempt.js');
-const { guard, splitGuarded } = require('../legacy/step_proxy.js');
 const { Mismatch, encodeError, payloadError } = require('../payload/payload_errors.js');
 const { flatten, isExact, restore } = require('./step_notes.js');
 
@@ -20,6 +19,8 @@ const TEXT_BYTES_MAX = 64 * 1024;
 const MESSAGE_CHARACTERS_MAX = 1000;
 const REMEDY = 'return plain data from the step, or rebuild the value with the option `returns`';
 
+const stepProxy = () => require('../legacy/step_proxy.js');
+
 /** @type {(value: unknown) => Encoded} */
 const encodeJson = (value) => [...encodeValue(value), ''];
 
@@ -28,7 +29,7 @@ const inStep = (step, message) => `step ${JSON.stringify(step)}: ${message}`;
 
 /**
  * Throws if the value cannot be recorded with its types.
- * @type {(value: unknown, refusal?: Error, splitRest?: typeof splitGuarded) =>
+ * @type {(value: unknown, refusal?: Error, splitRest?: Parameters<typeof flatten>[1]) =>
  *   { encoded: Encoded, losses: Mismatch[], retyped: string | undefined }}
  */
 function encodeTyped(value, refusal, splitRest) {
@@ -70,7 +71,9 @@ function encodeRefused(value, refusal) {
 function encodeStepValue(value, step, rules) {
   // As everywhere, whole bytes come back as a Buffer, which is a Uint8Array too.
   const needsNoNotes = () => isUint8Array(value) || isExact(value);
-  if (!rules.checksAllLosses) return needsNoNotes() ? encodeJson(value) : encodeTyped(value, undefined, splitGuarded).encoded;
+  if (!rules.checksAllLosses) {
+    return needsNoNotes() ? encodeJson(value) : encodeTyped(value, undefined, stepProxy().splitGuarded).encoded;
+  }
   try {
     if (needsNoNotes()) return encodeJson(value);
     const { encoded, losses, retyped } = encodeTyped(value);
@@ -97,7 +100,7 @@ function readRecorded(recorded, step, rules) {
   const json = decodeValue(recorded);
   if (!recorded.text.startsWith(PREFIX)) return { value: json };
   const [table, uses, refused] = JSON.parse(recorded.text.slice(PREFIX.length));
-  const value = restore(json, table, uses, rules.checksAllLosses ? undefined : (data, loss) => guard(data, loss, step));
+  const value = restore(json, table, uses, rules.checksAllLosses ? undefined : (data, loss) => stepProxy().guard(data, loss, step));
   return { value, refusal: refused && payloadError(refused.message, refused.field) };
 }
 

@@ -11,6 +11,9 @@ const { Attempt, decodeValue, encodeValue } = require('../jobs/job_attempt.js');
 const { stepPolicy } = require('../jobs/job_policy.js');
 const { knownOptions } = require('../base/operation.js');
 const { statesRights } = require('../base/values.js');
+const { isPromise } = require('../base/realm.js');
+const { refuseGenerator } = require('../base/generators.js');
+const { fromValue, requestTypes } = require('../rpc/rpc_handler.js');
 const { bodyDecoder, replyReader } = require('../payload/payload.js');
 const { decodeForCompensation, decodeStepValue, encodeJson, encodeStepValue } = require('./step_value.js');
 const { Step } = require('./workflow_step.js');
@@ -84,11 +87,25 @@ function sleepRequest(ms) {
   return { kind: api.JOBS_COMMAND_SLEEP, durationNs: delayNanoseconds(ms, 'ms') };
 }
 
+/** @type {(timeoutMs: number | undefined) => number} */
+const waitLimit = (timeoutMs) => (typeof timeoutMs === 'number' && timeoutMs <= 0 ? 1 : nanoseconds(timeoutMs, 'timeoutMs'));
+
 /** @type {(name: string, options?: Typed) => Request} */
 function waitRequest(name, options) {
   const { returns, timeoutMs } = knownOptions(options, 'returns');
-  const durationNs = typeof timeoutMs === 'number' && timeoutMs <= 0 ? 1 : nanoseconds(timeoutMs, 'timeoutMs');
+  const durationNs = waitLimit(timeoutMs);
   return { kind: api.JOBS_COMMAND_WAIT, name: text(name, 'name'), durationNs, read: reader(returns) };
+}
+
+/** @type {(predicate: () => unknown, options?: aspen.CallOptions) => Request} */
+function conditionRequest(predicate, options) {
+  if (typeof predicate !== 'function') throw new TypeError('a condition must be a function, such as () => items.length > 0');
+  const holds = () => {
+    const result = predicate();
+    if (isPromise(result)) throw new TypeError('the condition has returned a promise, which counts as true; it must not be async');
+    return Boolean(result);
+  };
+  return { kind: api.JOBS_COMMAND_CONDITION, durationNs: waitLimit(knownOptions(options).timeoutMs), holds, read: () => false };
 }
 
 /** @type {(workflow: WorkflowRun, kind: string, payload: unknown, options?: ChildOptions) => Request} */
@@ -150,6 +167,20 @@ class Workflow extends Attempt {
   /** @type {(name: string, options?: Typed) => aspen.FlowHandle<any>} */
   signalOf(name, options) {
     return this.#run.ask(this.signalOf, () => concurrent(waitRequest(name, options)));
+  }
+
+  /** @type {aspen.Workflow['on']} */
+  on(name, handler) {
+    if (typeof handler !== 'function') throw new TypeError('the handler must be a function');
+    refuseGenerator(handler, 'the handler');
+    /** @type {Reader} */
+    const read = (action) => fromValue(requestTypes.get(handler), decodeValue(action));
+    this.#run.on(this.on, { kind: api.JOBS_COMMAND_HANDLE, name: text(name, 'name'), concurrent: true, read }, handler);
+  }
+
+  /** @type {aspen.Workflow['condition']} */
+  condition(predicate, options) {
+    return this.#run.ask(this.condition, () => concurrent(conditionRequest(predicate, options)));
   }
 
   /** @type {(kind: string, payload?: unknown, options?: ChildOptions) => Promise<any>} */
@@ -215,7 +246,7 @@ class Workflow extends Attempt {
 
   /** @type {aspen.Workflow['closeSignals']} */
   closeSignals() {
-    return this.#run.ask(this.closeSignals, () => ({ kind: api.JOBS_COMMAND_CLOSE_SIGNALS }));
+    return this.#run.closeSignals(this.closeSignals);
   }
 
   /** @type {aspen.Workflow['now']} */
@@ -257,7 +288,7 @@ class Workflow extends Attempt {
 
   /** @type {(payload?: unknown) => any} the command stays open until the attempt ends */
   continueAsNew(payload) {
-    return this.#run.ask(this.continueAsNew, () => ({ kind: api.JOBS_COMMAND_CONTINUE_AS_NEW, value: encodeValue(payload) }));
+    return this.#run.continueAsNew(this.continueAsNew, payload);
   }
 }
 

@@ -2,13 +2,12 @@
 'use strict';
 
 const api = require('../generated/api_gen.js');
-const { isPromise } = require('../base/realm.js');
-const { followAwait, followCommand, rejoin } = require('./workflow_interest.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Routine } from './workflow_routine.js' */
 
 const { then } = Promise.prototype;
+const { race } = Promise;
 
 /** @type {WeakMap<object, Command>} by their handles */
 const commands = new WeakMap();
@@ -31,8 +30,7 @@ class Handle extends Promise {
     const command = commandOf(this);
     command.join();
     const next = super.then(onValue, onError);
-    if (command.routine.races.isDeep) followAwait(command);
-    followCommand(next, command);
+    command.routine.races?.onThen(next, command);
     return next;
   }
 
@@ -53,6 +51,12 @@ class Command {
   done = false;
   /** @type {string | undefined} the name of the one that it waits for */
   signal;
+  /** @type {(() => boolean) | undefined} the predicate of a condition */
+  holds;
+  /** The engine's name for it, or 0 if it was not issued. */
+  number = 0n;
+  /** Whether the sender of its signal waits for a reply. */
+  isRequest = false;
   wasAwaited = false;
   #withdrawn = false;
   #waiters = 0;
@@ -65,11 +69,11 @@ class Command {
 
   /**
    * @param {Routine} routine
-   * @param {(change: number) => void} change tells the engine
+   * @param {(number: bigint, change: number) => void} change tells the engine
    */
   constructor(routine, change) {
     this.routine = routine;
-    this.#change = change;
+    this.#change = (/** @type {number} */ what) => change(this.number, what);
     commands.set(this.handle, this);
     then.call(this.handle, undefined, () => {});  // also for one that is made after the attempt
     routine.promises.add(this.handle);
@@ -90,7 +94,7 @@ class Command {
 
   #close() {
     this.done = true;
-    this.routine.open.delete(this);
+    this.routine.remove(this);
   }
 
   /** Something begins to wait for the outcome. */
@@ -101,15 +105,19 @@ class Command {
     if (this.done || !this.#withdrawn) return;
     if (this.routine.state !== 'running') return this.routine.refuse(this);
     this.#withdrawn = false;
-    this.routine.open.add(this);
+    this.routine.add(this);
     this.#change(api.JOBS_CHANGE_RESUME);
   }
 
   /** A select stops waiting. Another branch may still wait. */
   leave() {
-    if (--this.#waiters > 0 || this.done || this.routine.state !== 'running') return;
+    if (--this.#waiters <= 0) this.withdraw();
+  }
+
+  withdraw() {
+    if (this.done || this.routine.state !== 'running') return;
     this.#withdrawn = true;
-    this.routine.open.delete(this);
+    this.routine.remove(this);
     this.#change(api.JOBS_CHANGE_WITHDRAW);
   }
 
@@ -120,22 +128,9 @@ class Command {
   }
 }
 
-/** @type {(racers: unknown[]) => Command[]} */
-const commandsIn = (racers) => racers.flatMap((racer) => commands.get(Object(racer)) ?? []);
-
-/** @type {(racers: unknown[]) => Command[]} */
-const bareWaits = (racers) => commandsIn(racers).filter(({ signal }) => signal !== undefined);
-
-/** @type {(routine: Routine, members: unknown[], combined: Promise<unknown>, isRace: boolean) => void} */
-function combine({ races }, members, combined, isRace) {
-  const wrapped = /** @type {Promise<unknown>[]} */ (members.filter((one) => isPromise(one) && !commands.has(one)));
-  if (races.isDeep) races.combine(wrapped, commandsIn(members), combined, isRace);
-  else races.add(wrapped, bareWaits(members), combined);
-}
-
 /** @type {(choices: Record<string, any>, routine: Routine) => Promise<any>} */
 async function select(choices, routine) {
-  const { promises } = routine;
+  const { promises, races } = routine;
   const entries = Object.entries(choices ?? {});
   if (entries.length === 0 || entries.some(([, choice]) => typeof choice?.then !== 'function')) {
     throw new TypeError('select takes handles or promises by name, such as { late: flow.timer(1000) }');
@@ -143,26 +138,16 @@ async function select(choices, routine) {
   const joined = entries.flatMap(([, choice]) => commands.get(choice) ?? []);
   entries.sort(([, one], [, other]) => promises.rank(one) - promises.rank(other));
   for (const command of joined) command.join();
-  for (const [, choice] of entries) rejoin(choice);
+  for (const [, choice] of entries) races?.rejoin(choice);
   try {
-    const raced = promises.race(entries.map(([name, choice]) => (
+    const raced = race.call(Promise, entries.map(([name, choice]) => (
       then.call(commands.has(choice) ? choice : Promise.resolve(choice), (value) => ({ name, value })))));
-    combine(routine, entries.map(([, choice]) => choice), raced, true);
+    races?.onCombined(entries.map(([, choice]) => choice), raced, true);
     return await raced;
   } finally {
     // A deep race leaves its waits itself.
-    for (const command of joined) if (!routine.races.isDeep || command.signal === undefined) command.leave();
+    for (const command of joined) if (!races?.isDeep || command.signal === undefined) command.leave();
   }
 }
 
-/**
- * Withdraws the waits for signals that lose a `Promise.race`, which would take the next ones unseen.
- * @type {(routine: Routine | undefined, racers: unknown[], raced: Promise<unknown>) => Promise<unknown>}
- */
-function withdrawLosers(routine, racers, raced) {
-  if (routine) combine(routine, racers, raced, true);
-  const waits = bareWaits(racers);
-  return waits.length === 0 ? raced : raced.finally(() => waits.forEach((command) => command.leave()));
-}
-
-module.exports = { Command, Handle, combine, select, withdrawLosers };
+module.exports = { Command, Handle, commands, select };

@@ -1,4 +1,4 @@
-// Keeps a workflow's rejected promises from ending the process, and its races from losing signals.
+// Keeps a workflow's rejected promises from ending the process, and finds those that nothing awaits.
 //
 // A branch can fail long before the workflow awaits it, and Node.js takes that for an unhandled rejection. So a hook
 // gives a handler to each promise that the workflow's own code makes. Those of steps and of other code get none.
@@ -6,9 +6,6 @@
 
 const { promiseHooks } = require('node:v8');
 const { handlers } = require('../jobs/job_attempt.js');
-const { combine, withdrawLosers } = require('./workflow_command.js');
-const { followChain, followPromise, onJob, rejoin } = require('./workflow_interest.js');
-const { enterJob, onResolved } = require('./workflow_paths.js');
 const { Rejections } = require('./workflow_rejections.js');
 const { hasBaseClass } = require('../base/realm.js');
 
@@ -20,57 +17,6 @@ let removeHook;
 /** @type {Rejections | undefined} in place of the hook */
 let rejections;
 let adding = false;
-/** @typedef {(this: PromiseConstructor, racers: Iterable<unknown>) => Promise<any>} Racing */
-/** @type {Record<string, Racing>} */
-const plain = { race: Promise.race, any: Promise.any, all: Promise.all, allSettled: Promise.allSettled };
-const atLoad = { ...plain };
-
-/**
- * The stand-ins of two loads of the package may have replaced each other, and must not call each other for ever.
- * @type {(name: string, self: PromiseConstructor, given: Iterable<unknown>) => Promise<any>}
- */
-function callPlain(name, self, given) {
-  const replaced = plain[name];
-  plain[name] = atLoad[name];
-  try {
-    return replaced.call(self, given);
-  } finally {
-    plain[name] = replaced;
-  }
-}
-
-function currentRoutine() {
-  const handling = handlers.getStore();
-  return handling?.inStep ? undefined : handling?.routine;
-}
-
-/** @type {(racers: any) => racers is Iterable<unknown>} */
-const isIterable = (racers) => typeof racers?.[Symbol.iterator] === 'function';
-
-/** @type {(name: string) => Racing} replaces a built-in one during attempts, and differs only for a workflow's promises */
-const standInFor = (name) => function standIn(given) {
-  const routine = currentRoutine();
-  if (!routine?.races.isDeep || !isIterable(given)) {
-    const result = callPlain(name, this, given);
-    return name === 'race' && Array.isArray(given) ? withdrawLosers(routine, given, result) : result;
-  }
-  /** @type {unknown[]} */
-  const members = [];
-  const combined = callPlain(name, this, noting(given, members));
-  combine(routine, members, combined, name === 'race' || name === 'any');
-  return combined;
-};
-
-const standIns = Object.fromEntries(Object.keys(plain).map((name) => [name, standInFor(name)]));
-
-/** @type {(given: Iterable<unknown>, seen: unknown[]) => Iterable<unknown>} lazy, so that an iterator's error still rejects */
-function* noting(given, seen) {
-  for (const one of given) {
-    seen.push(one);
-    rejoin(one);
-    yield one;
-  }
-}
 
 /** @type {(promise: Promise<unknown>, parent?: Promise<unknown>) => void} */
 function onInit(promise, parent) {
@@ -80,16 +26,8 @@ function onInit(promise, parent) {
   // A handler would call the constructor of a subclass from within itself.
   const isOwn = !handling.inStep && hasBaseClass(promise);
   if (parent !== undefined) promises.awaited(parent);
-  if (isOwn && races.isDeep) followPromise(promise, parent, listen);
-  else if (parent !== undefined) followChain(promise, parent);
-  if (isOwn && races.isDeep) races.paths.add(promise, parent, onInit);
+  races?.onPromise(promise, parent, isOwn, onInit);
   if (isOwn) promises.add(promise, parent);
-}
-
-/** @param {Promise<unknown>} promise */
-function onBefore(promise) {
-  onJob(promise);
-  enterJob(promise);
 }
 
 /** @type {(promise: Promise<unknown>, onValue: () => void, onError?: (error: unknown) => void) => void} unseen by the hook */
@@ -108,6 +46,11 @@ class PromiseWatch {
   #known = new WeakMap();
   /** @type {Map<Promise<unknown>, unknown>} the errors of the rejected promises that nothing has awaited */
   #ignored = new Map();
+  /** @type {Set<Promise<unknown>>} those that have entered or left `#ignored` since the last takeChanges() */
+  #changed = new Set();
+  /** @type {WeakMap<object, bigint>} of the failed branches that takeChanges() has returned */
+  #numbers = new WeakMap();
+  #failedCount = 0n;
   #settled = 0;
   #open = false;
   /** @type {((error: unknown) => void) | undefined} */
@@ -117,13 +60,9 @@ class PromiseWatch {
     this.#open = true;
     if (watches++ > 0) return;
     try {
-      removeHook = promiseHooks.createHook({ init: onInit, before: onBefore, settled: onResolved });
+      removeHook = promiseHooks.onInit(onInit);
     } catch {
       rejections ??= new Rejections(() => watches > 0);
-    }
-    for (const [name, standIn] of Object.entries(standIns)) {
-      if (Reflect.get(Promise, name) !== standIn) plain[name] = Reflect.get(Promise, name);
-      Reflect.set(Promise, name, standIn);  // which does nothing to frozen built-ins
     }
   }
 
@@ -135,14 +74,27 @@ class PromiseWatch {
     this.#open = false;
     this.#report = report;
     if (--watches === 0) removeHook?.();
-    for (const [name, standIn] of Object.entries(standIns)) {
-      if (watches === 0 && Reflect.get(Promise, name) === standIn) Reflect.set(Promise, name, plain[name]);
-    }
     for (const error of new Set(this.ignored)) report(error);
   }
 
   get ignored() {
     return [...this.#ignored.values()];
+  }
+
+  /**
+   * The branches that have failed unawaited since the last call, and the earlier ones that something has awaited since.
+   * @returns {{ number: bigint, isAwaited: boolean, error: unknown }[]}
+   */
+  takeChanges() {
+    const changes = [];
+    for (const promise of this.#changed) {
+      const isAwaited = !this.#ignored.has(promise);
+      if (!isAwaited) this.#numbers.set(promise, ++this.#failedCount);
+      const number = this.#numbers.get(promise);
+      if (number !== undefined) changes.push({ number, isAwaited, error: this.#ignored.get(promise) });
+      this.#changed.delete(promise);
+    }
+    return changes;
   }
 
   /** @type {(promise: Promise<unknown>, parent?: Promise<unknown>) => void} */
@@ -162,15 +114,11 @@ class PromiseWatch {
     });
   }
 
-  /** @type {(racers: Promise<unknown>[]) => Promise<any>} without the stand-in */
-  race(racers) {
-    return plain.race.call(Promise, racers);
-  }
-
   /** @type {(promise: Promise<unknown>, error: unknown) => void} */
   unhandled(promise, error) {
-    if (this.#report) this.#report(error);
-    else this.#ignored.set(promise, error);
+    if (this.#report) return this.#report(error);
+    this.#ignored.set(promise, error);
+    this.#changed.add(promise);
   }
 
   /** @param {unknown} error with which a command fails */
@@ -182,7 +130,7 @@ class PromiseWatch {
   awaited(promise) {
     const state = this.#known.get(promise);
     if (state) state.waiters++;
-    this.#ignored.delete(promise);
+    if (this.#ignored.delete(promise)) this.#changed.add(promise);
   }
 
   /**

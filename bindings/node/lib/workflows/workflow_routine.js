@@ -5,8 +5,6 @@
 'use strict';
 
 const { setImmediate } = require('node:timers');  // not the global one, which a program's tests may replace
-const { listen } = require('./workflow_promises.js');
-const { Races } = require('./workflow_races.js');
 
 /** @import { Command } from './workflow_command.js' */
 /** @import { PromiseWatch } from './workflow_promises.js' */
@@ -32,6 +30,14 @@ class Routine {
   outcome;
   /** @type {Set<Command>} those that have no outcome and are not withdrawn */
   open = new Set();
+  /** @type {Set<Command>} the open conditions, oldest first */
+  conditions = new Set();
+  /** Whether it has called `closeSignals`. */
+  isClosed = false;
+  /** @type {import('./workflow_handlers.js').SignalHandlers | undefined} from the first `flow.on` */
+  handlers;
+  /** @type {import('../legacy/workflow_inference.js').InferredRaces | undefined} only with `races: 'inferred'` */
+  races;
   #unwinds;
   #refusals = 0;
   #finish = () => {};
@@ -40,12 +46,38 @@ class Routine {
   /**
    * @param {PromiseWatch} promises
    * @param {Unwinds} unwinds when its program may count on Suspended
-   * @param {import('../base/defaults.js').Rules} rules
    */
-  constructor(promises, unwinds, rules) {
-    this.races = new Races(rules, this.open, listen);
+  constructor(promises, unwinds) {
     this.promises = promises;
     this.#unwinds = unwinds;
+  }
+
+  /** @param {Command} command */
+  add(command) {
+    this.open.add(command);
+    if (command.holds) this.conditions.add(command);
+  }
+
+  /** @param {Command} command */
+  remove(command) {
+    this.open.delete(command);
+    this.conditions.delete(command);
+  }
+
+  /**
+   * The oldest condition whose predicate holds or throws. Requires: all branches are blocked.
+   * @returns {[Command, Outcome] | undefined}
+   */
+  metCondition() {
+    if (this.state !== 'running') return undefined;
+    for (const command of this.conditions) {
+      try {
+        if (command.holds?.()) return [command, { failed: false, value: true }];
+      } catch (error) {
+        return [command, { failed: true, value: error }];
+      }
+    }
+    return undefined;
   }
 
   /** @param {Outcome} outcome */

@@ -9,13 +9,13 @@
 const { nextTick } = require('node:process');
 const { setImmediate } = require('node:timers');
 const api = require('../generated/api_gen.js');
-const { jobsHistory } = require('../generated/named_gen.js');
-const { callerOf } = require('../base/caller.js');
+const { describe } = require('../base/inbound.js');
 const { errorClass, errors } = require('../error.js');
-const { handlers } = require('../jobs/job_attempt.js');
+const { PermanentError, encodeValue, handlers } = require('../jobs/job_attempt.js');
 const { invoke } = require('../base/operation.js');
 const { warnOnce } = require('../base/warnings.js');
 const { Command, select } = require('./workflow_command.js');
+const { SignalHandlers } = require('./workflow_handlers.js');
 const { PromiseWatch } = require('./workflow_promises.js');
 const { Routine, Suspended } = require('./workflow_routine.js');
 const { StepContext, StepError } = require('./workflow_step.js');
@@ -43,6 +43,7 @@ const { requireRun } = require('../base/generators.js');
  * @property {number} [graceNs]
  * @property {import('./workflow_step.js').Step} [step]
  * @property {(action: api.JobsAction) => unknown} [read] decodes its value, and may be asynchronous
+ * @property {() => boolean} [holds] the predicate of a condition
  * @property {unknown} [skipped] its value if a replay for compensation passes it
  * @property {((action: api.JobsAction) => unknown) | undefined} [compensate]
  */
@@ -51,7 +52,7 @@ const { requireRun } = require('../base/generators.js');
 /** @type {[data: Uint8Array, json: boolean]} */
 const NO_VALUE = [new Uint8Array(), false];
 const CAUSES_MAX = 64;
-const HISTORY_TIMEOUT_MS = 5000;
+const UNAWAITED = 'a branch that nothing awaited';
 const PAYLOAD_CAUSE = 2n ** 32n - 1n;
 
 /** @type {(action: api.JobsAction, issued: Issued) => unknown} */
@@ -61,9 +62,13 @@ function errorOf({ kind, status, text, data }, { request, place }) {
   const { applied = 'maybe', retryable = false } = errors.find(({ number }) => number === status) ?? {};
   /** @type {Error} */
   const error = new (errorClass(status))({ number: status, message: text, applied, retryable, revision: 0n, text: '' });
-  error.stack = error.stack?.replace(/(\n {4}at .*)+/, () => `\n    at ${place}`);  // in place of this file's frames
+  // In place of this file's frames.
+  if (place) error.stack = error.stack?.replace(/(\n {4}at .*)+/, () => `\n    at ${place}`);
   return error;
 }
+
+/** @type {(command: Command, outcome: Outcome) => void} */
+const settle = (command, { failed, value }) => (failed ? command.fail(value) : command.succeed(value));
 
 class WorkflowRun {
   /** Whether the function was left without running its `finally` blocks. */
@@ -84,6 +89,8 @@ class WorkflowRun {
   /** @type {Issued[]} the calls of `version` that gave false */
   #oldVersions = [];
   #inTurn = false;
+  /** @type {Outcome | undefined} of the routine, until the engine is told */
+  #ending;
   /** Whether a command was open when the routine last blocked. */
   #waiting = false;
   /** @type {Routine | undefined} one that was dropped while it waited, and has not been seen to go on */
@@ -96,11 +103,12 @@ class WorkflowRun {
    * @param {Handling} handling
    * @param {{ ordered: boolean, strict: boolean }} mode
    * @param {Rules} rules
-   * @param {(error: unknown) => void} report logs an error that nothing has awaited
+   * @param {(what: string, error: unknown) => void} report logs an error that the job's answer does not show
    */
   constructor(handling, { ordered, strict }, rules, report) {
     this.ordered = ordered;
     this.rules = rules;
+    this.inference = rules.get('races') === 'inferred' ? require('../legacy/workflow_inference.js') : undefined;
     this.#handling = handling;
     if (rules.get('onWait') === 'unwind') this.#unwinds = 'always';
     else this.#unwinds = ordered && strict ? 'never' : 'alone';
@@ -116,6 +124,7 @@ class WorkflowRun {
   async drive(workflow, job) {
     const main = this.#routine;
     this.#promises.open();
+    this.inference?.beginAttempt();
     try {
       await this.#turn(() => this.#start(workflow));
       while (await this.#perform(await invoke(api.jobsWorkerTurn, this.#handling.handle, {}, this.#handling.token)));
@@ -137,20 +146,48 @@ class WorkflowRun {
    * @returns {Handle}
    */
   ask(method, build) {
+    const command = this.#newCommand();
+    this.#open(command, method, build);
+    return command.handle;
+  }
+
+  /** @type {(method: Function, request: Request & { name: string }, handler: (value: any) => unknown) => void} */
+  on(method, request, handler) {
     const routine = this.#caller();
-    let number = 0n;
-    const command = new Command(routine, (change) => this.#change(number, change));
+    routine.handlers ??= new SignalHandlers(routine, (command, outcome) => this.#reply(command, outcome));
+    routine.handlers.add(request.name, handler, { ...this.#handling, routine }, () => {
+      const command = this.#newCommand();
+      this.#open(command, method, () => request);
+      return command;
+    });
+  }
+
+  /** @type {(method: Function) => Promise<void>} */
+  closeSignals(method) {
+    const closed = this.ask(method, () => ({ kind: api.JOBS_COMMAND_CLOSE_SIGNALS }));
+    const routine = this.#caller();
+    routine.isClosed = true;
+    return routine.handlers?.drainAfter(closed) ?? closed;
+  }
+
+  /** @type {(method: Function, payload: unknown) => Handle} */
+  continueAsNew(method, payload) {
+    const command = this.#newCommand();
+    const { routine } = command;
+    const build = () => ({ kind: api.JOBS_COMMAND_CONTINUE_AS_NEW, value: encodeValue(payload) });
+    const begin = () => {
+      if (command.number !== 0n) return;
+      if (routine.state === 'running') this.#reportBranches();
+      this.#open(command, method, build);
+      if (!command.done) routine.conditions.clear();
+    };
     try {
-      const request = build();
-      const place = callerOf(method);
-      if (request.kind === api.JOBS_COMMAND_WAIT) command.signal = request.name;
-      routine.races.onCommand(command, place);
-      number = this.#issue(routine, request, place);
-      if (number === 0n) {
-        routine.refuse(command);
+      if (routine.handlers) {
+        build();  // a bad payload must fail before the calling handler counts as ended
+        if (routine.state === 'running') routine.add(command);
+        routine.handlers.continueWith(begin);
       } else {
-        this.#issued.set(number, { request, place, command });
-        routine.open.add(command);
+        begin();
       }
     } catch (error) {
       command.fail(error);
@@ -163,13 +200,14 @@ class WorkflowRun {
    * @type {(method: Function, request: Request) => void}
    */
   tell(method, request) {
-    this.#issue(this.#caller(), request, callerOf(method));
+    this.#issue(this.#caller(), request, this.inference?.callerOf(method) ?? '');
   }
 
   /** @param {Record<string, unknown>} choices */
   select(choices) {
     const routine = this.#caller();
-    return routine.races.expose(select(choices, routine));
+    const selected = select(choices, routine);
+    return routine.races?.expose(selected) ?? selected;
   }
 
   /** @type {(former: string, name: string) => void} */
@@ -189,18 +227,10 @@ class WorkflowRun {
   async #warnOfUnused(main, job) {
     for (const { request, place, command } of this.#oldVersions) {
       if (command.wasAwaited) continue;
-      this.#warn(`the version ${request.name} at ${place} is false for this run, but was never awaited, and a promise counts `
-        + 'as true; write `await flow.version(...)`');
+      this.#warn(`the version ${request.name}${place && ` at ${place}`} is false for this run, but was never awaited, and a `
+        + 'promise counts as true; write `await flow.version(...)`');
     }
-    const silenced = new Set(main.races.silenced);
-    if (silenced.size === 0) return;
-    const events = await jobsHistory(this.#handling.owner.handle, job, { timeoutMs: HISTORY_TIMEOUT_MS }).catch(() => []);
-    const unreceived = new Set(events.filter(({ kind, attempt }) => kind === 'signal' && !attempt).map(({ name }) => name));
-    for (const { place, command } of this.#issued.values()) {
-      if (!silenced.has(command) || !unreceived.delete(command.signal ?? '')) continue;
-      this.#warn(`the signal ${command.signal} came, but the callback of its wait at ${place} did not run, because it had lost `
-        + 'a race; to keep the callback, race the wait itself and not the result of its `then`');
-    }
+    for (const message of await main.races?.warnings(this.#handling, job, this.#issued) ?? []) this.#warn(message);
   }
 
   /** @param {string} message */
@@ -211,7 +241,49 @@ class WorkflowRun {
   }
 
   #newRoutine() {
-    return new Routine(this.#promises, this.#unwinds, this.rules);
+    const routine = new Routine(this.#promises, this.#unwinds);
+    routine.races = this.inference?.racesOf(this.rules, routine.open);
+    return routine;
+  }
+
+  #newCommand() {
+    return new Command(this.#caller(), (number, change) => this.#change(number, change));
+  }
+
+  /** @type {(command: Command, method: Function, build: () => Request) => void} */
+  #open(command, method, build) {
+    const { routine } = command;
+    try {
+      const request = build();
+      if (request.holds?.()) return command.succeed(true);
+      const place = this.inference?.callerOf(method) ?? '';
+      if (request.kind === api.JOBS_COMMAND_WAIT) command.signal = request.name;
+      command.holds = request.holds;
+      routine.races?.onCommand(command, place);
+      command.number = this.#issue(routine, request, place);
+      if (command.number === 0n) return routine.refuse(command);
+      this.#issued.set(command.number, { request, place, command });
+      routine.add(command);
+    } catch (error) {
+      command.fail(error);
+    }
+  }
+
+  /** @type {(command: Command, outcome: Outcome) => void} the handler of the command's signal has ended */
+  #reply(command, { failed, value }) {
+    const { handle, token } = this.#handling;
+    if (failed) {
+      const end = value instanceof PermanentError ? api.JOBS_TRY_REJECTED : api.JOBS_TRY_FAILED;
+      if (end === api.JOBS_TRY_FAILED && !command.isRequest) this.#report('a signal handler', value);
+      api.jobsWorkerReply(handle, token, command.number, end, this.#causeOf(value), ...NO_VALUE, describe(value));
+      return;
+    }
+    try {
+      const result = command.isRequest ? encodeValue(value) : NO_VALUE;
+      api.jobsWorkerReply(handle, token, command.number, api.JOBS_TRY_RETURNED, 0n, ...result, '');
+    } catch (error) {
+      this.#reply(command, { failed: true, value: error });
+    }
   }
 
   /** A function that was stopped shares its flow object with the compensations, so the async context decides. */
@@ -275,11 +347,29 @@ class WorkflowRun {
   #blocked() {
     const { open, races } = this.#routine;
     this.#waiting = open.size > 0;
-    const problem = races.problem();
+    if (this.#routine.state === 'running') this.#reportBranches();
+    this.#reportEnd();
+    const problem = races?.problem();
     if (problem) api.jobsWorkerChange(this.#handling.handle, this.#handling.token, 0n, api.JOBS_CHANGE_PAUSE, problem);
   }
 
-  /** @type {(deliver: () => void) => Promise<void>} */
+  #reportBranches() {
+    for (const { number, isAwaited, error } of this.#promises.takeChanges()) {
+      if (error instanceof Suspended) continue;
+      const change = isAwaited ? api.JOBS_CHANGE_AWAIT_BRANCH : api.JOBS_CHANGE_FAIL_BRANCH;
+      api.jobsWorkerChange(this.#handling.handle, this.#handling.token, number, change, isAwaited ? '' : describe(error));
+    }
+  }
+
+  #reportEnd() {
+    if (!this.#ending) return;
+    const { failed, value } = this.#ending;
+    this.#ending = undefined;
+    this.#reportBranches();
+    api.jobsWorkerEnd(this.#handling.handle, this.#handling.token, failed, failed ? this.#causeOf(value) : 0n);
+  }
+
+  /** @type {(deliver: () => void) => Promise<void>} also resumes the branches whose conditions then hold */
   #turn(deliver) {
     return new Promise((resolve) => {
       setImmediate(() => {
@@ -288,10 +378,18 @@ class WorkflowRun {
       });
       setImmediate(() => {
         this.#inTurn = false;
-        this.#blocked();
-        resolve();
+        const met = this.#routine.metCondition();
+        if (!met) this.#blocked();
+        resolve(met && this.#turn(() => this.#meet(...met)));
       });
     });
+  }
+
+  /** @type {(condition: Command, outcome: Outcome) => void} */
+  #meet(condition, outcome) {
+    condition.withdraw();
+    this.#issued.delete(condition.number);
+    settle(condition, outcome);
   }
 
   /** @type {(body: () => unknown, step?: StepContext) => void} */
@@ -299,7 +397,12 @@ class WorkflowRun {
     const routine = this.#routine;
     handlers.run({ ...this.#handling, routine, step }, async () => {
       try {
-        this.#end(routine, { failed: false, value: await body() });
+        const value = await body();
+        if (routine.handlers) {
+          const request = { kind: api.JOBS_COMMAND_CLOSE_SIGNALS, name: 'handlers' };
+          await routine.handlers.finish(() => this.ask(body, () => request));
+        }
+        this.#end(routine, { failed: false, value });
       } catch (error) {
         this.#end(routine, { failed: true, value: error });
       }
@@ -310,10 +413,12 @@ class WorkflowRun {
   #end(routine, outcome) {
     const { failed, value } = outcome;
     if (routine.state === 'running') {
-      api.jobsWorkerEnd(this.#handling.handle, this.#handling.token, failed, failed ? this.#causeOf(value) : 0n);
+      // Only the end of the turn shows which branches have failed in it.
+      this.#ending = outcome;
+      if (!this.#inTurn) this.#reportEnd();
     } else {
       this.#wentOn(routine, { kind: api.JOBS_COMMAND_SLEEP }, this.#lastPlace);
-      if (failed && !(value instanceof Suspended)) this.#report(value);
+      if (failed && !(value instanceof Suspended)) this.#report(UNAWAITED, value);
     }
     routine.end(outcome);
   }
@@ -335,6 +440,7 @@ class WorkflowRun {
   /** @type {(actions: api.JobsAction[]) => Promise<boolean>} false at the end of the attempt */
   async #perform(actions) {
     if (actions.length === 0) await new Promise((resolve) => setImmediate(resolve));  // until the stray has blocked
+    if (actions.length === 0 && this.#routine.conditions.size > 0) await this.#turn(() => {});
     for (const action of actions) {
       const issued = this.#issued.get(action.command);
       switch (action.kind) {
@@ -366,7 +472,8 @@ class WorkflowRun {
       if (action.kind === api.JOBS_ACTION_KIND_VALUE) outcome.value = await request.read?.(action);
       else if (action.kind !== api.JOBS_ACTION_KIND_SKIPPED) throw errorOf(action, issued);
     } catch (/** @type {any} */ error) {
-      if (action.kind === api.JOBS_ACTION_KIND_VALUE && request.kind === api.JOBS_COMMAND_WAIT
+      const isSignal = request.kind === api.JOBS_COMMAND_WAIT || request.kind === api.JOBS_COMMAND_HANDLE;
+      if (action.kind === api.JOBS_ACTION_KIND_VALUE && isSignal
         && error?.code === 'BAD_REQUEST' && this.rules.get('badSignals') === 'skip') {
         return this.#change(action.command, api.JOBS_CHANGE_REFUSE, error.message);
       }
@@ -376,8 +483,9 @@ class WorkflowRun {
     this.#issued.delete(action.command);
     if (command.routine !== this.#routine) return;
     if (request.kind === api.JOBS_COMMAND_VERSION && outcome.value === false) this.#oldVersions.push(issued);
-    command.routine.races.onTurn(command, !outcome.failed);
-    await this.#turn(() => (outcome.failed ? command.fail(outcome.value) : command.succeed(outcome.value)));
+    command.isRequest = action.number !== 0;
+    command.routine.races?.onTurn(command, !outcome.failed);
+    await this.#turn(() => settle(command, outcome));
   }
 
   /** @param {api.JobsAction} action */
@@ -401,8 +509,9 @@ class WorkflowRun {
     await stopped;
     // A function that has not ended may await the error in a later attempt.
     this.#promises.close((error) => {
-      if (main.outcome && error !== main.outcome.value && !(error instanceof Suspended)) this.#report(error);
+      if (main.outcome && error !== main.outcome.value && !(error instanceof Suspended)) this.#report(UNAWAITED, error);
     });
+    this.inference?.endAttempt();
   }
 }
 

@@ -17,3 +17,10 @@ export async function status(jobs: aspen.Jobs, error: unknown): Promise<string |
   if (error instanceof aspen.StepError) return error.step;
   return (await jobs.find('order', 'order-7'))?.get('status', { returns: 'string' });
 }
+
+export async function cart(job: aspen.Job, flow: aspen.Workflow): Promise<number> {
+  const items: string[] = aspen.transient(() => []);
+  flow.on('add', (item: string) => items.push(item));
+  const isFull: boolean = await flow.condition(() => items.length >= 3, { timeoutMs: 1000 });
+  return isFull ? 0 : job.request('add', 'tea', { returns: 'integer' });
+}

@@ -7,11 +7,12 @@
 'use strict';
 
 const { isDate, isMap, isSet } = require('node:util/types');
-const { mayDeclare } = require('./actor_names.js');
+const { mayDeclare } = require('../actors/actor_names.js');
+const { withTransients } = require('../actors/actor_transient.js');
+const { OWN_FORMAT, difference, hasBehaviour, isObject } = require('../actors/actor_value.js');
 const {
-  OWN_FORMAT, PRIVATE_DECLARATION, PRIVATE_USE,
-  copyOf, difference, hasBehaviour, hasPrivateFields, isData, isObject, keepsTypes, privateFieldOf,
-} = require('./actor_value.js');
+  PRIVATE_DECLARATION, PRIVATE_USE, copyOf, hasPrivateFields, isData, keepsTypes, privateFieldOf,
+} = require('./actor_guesses.js');
 const { isObjectPrototype } = require('../base/realm.js');
 
 /** @import * as aspen from '../index.js' */
@@ -131,6 +132,7 @@ class HiddenState {
   #rules;
   #schema;
   #weak;
+  #hasTransients;
   /** @type {Set<string>} the labels of the shared places that calls have changed, which need no more copies */
   #changing = new Set();
   /** @type {Map<string | symbol, boolean>} whether each value on the prototype is writable */
@@ -143,7 +145,8 @@ class HiddenState {
   constructor(Class, rules) {
     this.#rules = rules;
     this.#schema = Class.schema;
-    const [sample, maps] = construct(Class);
+    const [[sample, maps], transients] = withTransients(() => construct(Class));
+    this.#hasTransients = transients.length > 0;
     const own = Object.entries(Object.getOwnPropertyDescriptors(sample));
     this.sample = sample;
     this.#weak = weakPlaces(Class, maps);
@@ -161,6 +164,7 @@ class HiddenState {
   /** Throws if no object of the class can be saved and loaded. */
   check() {
     const { sample } = this;
+    if (this.#hasTransients) throw new TypeError("aspen.transient needs the 0.5 defaults; open the node with `defaults: '0.5'`");
     if (isMap(sample) || isSet(sample) || isDate(sample)) this.#rules.lose(notSaved('the contents of the built-in base class'));
     for (const [name, { enumerable, writable, set }] of Object.entries(Object.getOwnPropertyDescriptors(sample))) {
       if (!enumerable || writable || set) continue;

@@ -4,7 +4,7 @@
 // So handles have one, and so do the results of `Promise.all` and the like while they are pending.
 'use strict';
 
-/** @import { Command } from './workflow_command.js' */
+/** @import { Command } from '../workflows/workflow_command.js' */
 /** @typedef {(promise: Promise<unknown>, listener: () => void) => void} Listen without counting as a waiter */
 /** @typedef {Interest | Command} Source */
 

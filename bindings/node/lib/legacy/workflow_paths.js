@@ -11,7 +11,7 @@
 
 const { framesAbove, givesResolve, isChainedByHand, isCombining, isInside } = require('./workflow_frames.js');
 
-/** @import { Command } from './workflow_command.js' */
+/** @import { Command } from '../workflows/workflow_command.js' */
 /** @import { Frames } from './workflow_frames.js' */
 /** @import { Listen } from './workflow_interest.js' */
 /**

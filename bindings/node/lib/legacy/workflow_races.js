@@ -11,7 +11,7 @@ const { Interest, expose, followPromise, interests, mayWait } = require('./workf
 const { Paths } = require('./workflow_paths.js');
 
 /** @import { Rules } from '../base/defaults.js' */
-/** @import { Command } from './workflow_command.js' */
+/** @import { Command } from '../workflows/workflow_command.js' */
 /** @import { Listen } from './workflow_interest.js' */
 
 /** The races of one function or compensation. */

@@ -3,7 +3,7 @@
 // Any command that was open when an opaque promise lost may belong to it, and so may those that its outcome leads to.
 'use strict';
 
-/** @import { Command } from './workflow_command.js' */
+/** @import { Command } from '../workflows/workflow_command.js' */
 /** @import { Interest } from './workflow_interest.js' */
 
 /** @type {(losers: Interest[] | undefined) => Interest[]} without those that were awaited again */
