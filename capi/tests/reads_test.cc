@@ -160,21 +160,47 @@ TEST_F(Reads, EachStreamedRequestKeepsItsOwnParts) {
   }
 }
 
-TEST_F(Reads, ShortReadsOfALogAdvance) {
-  auto follow = defaults(aspen_event_log_read_options_init);
-  follow.follow = 1;
-  const std::unique_ptr<aspen_log_reader_t, Deleter<aspen_log_reader_free>> reader(
-      aspen_op_take_log_reader(succeed(aspen_event_log_read, node(), "log", &follow).get()));
-  const aspen_bytes_t record{"1", 1};
-  succeed(aspen_event_log_append, node(), "log", &record, 1, nullptr);
+// A client reads a log, so that a fetch takes a round trip.
+class RemoteReads : public Reads {
+ protected:
+  void SetUp() override {
+    Reads::SetUp();
+    server_.reset(aspen_op_take_node(open_op(ASPEN_MODE_FOUND, root_ + "/server", "127.0.0.1:0").get()));
+    const Op ticket = succeed(aspen_node_ticket, server_.get(), 0);
+    client_.reset(
+        aspen_op_take_node(open_op(ASPEN_MODE_CLIENT, "", nullptr, aspen_op_text(ticket.get())).get()));
+    auto follow = defaults(aspen_event_log_read_options_init);
+    follow.follow = 1;
+    reader_.reset(
+        aspen_op_take_log_reader(succeed(aspen_event_log_read, client_.get(), "log", &follow).get()));
+  }
+  void append() {
+    const aspen_bytes_t record{"1", 1};
+    succeed(aspen_event_log_append, server_.get(), "log", &record, 1, nullptr);
+  }
+
+  NodePtr server_, client_;
+  std::unique_ptr<aspen_log_reader_t, Deleter<aspen_log_reader_free>> reader_;
+};
+
+TEST_F(RemoteReads, ShortOnesAdvance) {
+  append();
   auto poll = defaults(aspen_event_log_options_init);
   poll.timeout_ns = 1;
   int32_t status = ASPEN_DEADLINE_EXCEEDED;
   for (int i = 0; i < 10'000 && status == ASPEN_DEADLINE_EXCEEDED; ++i) {
-    status = status_of(start(aspen_log_reader_next, reader.get(), &poll));
+    status = status_of(start(aspen_log_reader_next, reader_.get(), &poll));
     std::this_thread::sleep_for(std::chrono::milliseconds(1));
   }
   EXPECT_EQ(status, ASPEN_OK);
+}
+
+TEST_F(RemoteReads, OneWaitsForTheAbandonedOneBeforeIt) {
+  for (int i = 0; i < 50; ++i) {
+    append();
+    for (int freed = 0; freed < 3; ++freed) start(aspen_log_reader_next, reader_.get(), nullptr);
+    ASSERT_EQ(status_of(start(aspen_log_reader_next, reader_.get(), nullptr)), ASPEN_OK);
+  }
 }
 
 TEST_F(Reads, AnUnseenTakeReturnsItsItemWithoutAnAttempt) {

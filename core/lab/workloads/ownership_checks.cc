@@ -90,10 +90,10 @@ rt::Task<Result<std::string>> OwnershipLoad::find_remains(rt::Cx& cx, Visit at, 
 
 // In the cluster's time, in which both the deadline and the owner's lease end.
 rt::Task<Result<>> OwnershipLoad::check_deadlines(rt::Cx& cx, Visit at) {
-  for (const Item& item : std::vector(items_)) {
+  for (const Item& item : at.dead() ? std::vector<Item>() : items_) {
     if (at.dead() || !item.name.starts_with(kOwnedKind) || !timed_leaves_.contains(item.scope)) continue;
     ASPEN_CO_TRY(const jobs::Info job, co_await at.engine->modules().get<jobs::Jobs>().info(cx, item.name));
-    if (job.finished_ms - job.submitted_ms > (kOwnedDeadline / kMillisecond) + 1 &&
+    if (!at.dead() && job.finished_ms - job.submitted_ms > (kOwnedDeadline / kMillisecond) + 1 &&
         !job.error.contains("deadline"))
       world_.violate("a deadline needs no owner", item.name + " says: " + job.error);
   }
@@ -102,7 +102,7 @@ rt::Task<Result<>> OwnershipLoad::check_deadlines(rt::Cx& cx, Visit at) {
 
 // An inner item counts if it was made while the outer one was known to be alive.
 rt::Task<Result<>> OwnershipLoad::check_order(rt::Cx& cx, Visit at) {
-  for (size_t i = 0; i < items_.size(); ++i) {
+  for (size_t i = 0; !at.dead() && i < items_.size(); ++i) {
     const Item outer = items_[i];
     if (outer.has_ended) continue;
     const TimeNs asked = world_.now();
@@ -110,7 +110,8 @@ rt::Task<Result<>> OwnershipLoad::check_order(rt::Cx& cx, Visit at) {
     if (at.dead()) break;
     if (lives) items_[i].seen_alive = std::max(items_[i].seen_alive, asked);
     items_[i].has_ended = !lives;
-    for (size_t j = 0; !lives && j < items_.size() && world_.now() < outer.made + module::kInnerTime; ++j) {
+    for (size_t j = 0;
+         !lives && !at.dead() && j < items_.size() && world_.now() < outer.made + module::kInnerTime; ++j) {
       const Item inner = items_[j];
       const bool is_first = inner.scope == outer.scope ? inner.sort == Sort::job && outer.sort != Sort::job
                                                        : inner.scope.starts_with(outer.scope);
@@ -126,7 +127,7 @@ rt::Task<Result<>> OwnershipLoad::check_order(rt::Cx& cx, Visit at) {
 }
 
 rt::Task<Result<>> OwnershipLoad::check_gone(rt::Cx& cx, Visit at, std::string tree) {
-  for (size_t i = 0; i < items_.size(); ++i) {
+  for (size_t i = 0; !at.dead() && i < items_.size(); ++i) {
     const Item item = items_[i];
     if (!item.scope.starts_with(tree)) continue;
     ASPEN_CO_TRY(const std::string remains, co_await find_remains(cx, at, item));

@@ -54,7 +54,7 @@ rt::Task<Result<bool>> OwnershipLoad::has_handler(rt::Cx& cx, Visit at, std::str
   if (!row.record || at.dead()) co_return false;
   ASPEN_CO_TRY(const board::JobRow job, codec::decode<board::JobRow>(row.record->value, "job"));
   ASPEN_CO_TRY(const kv::GetReply held,
-               co_await store.get(cx, {coord::claim_key(job.worker, board::object_name(ref.kind))}));
+               co_await store.wait(cx, coord::claim_key(job.worker, board::object_name(ref.kind)), 0));
   if (!held.record) co_return false;
   ASPEN_CO_TRY(const coord::Claim claim, codec::decode<coord::Claim>(held.record->value, "claim"));
   ASPEN_CO_TRY(const board::WorkerRow worker, codec::decode<board::WorkerRow>(claim.data, "worker"));

@@ -61,6 +61,7 @@ rt::Task<Result<>> OwnershipLoad::own_tree(rt::Cx& cx, Visit at) {
   ASPEN_CO_TRY(
       const uint64_t root,
       co_await scopes.open(cx, {.lease = kOwnerLease, .deadline = has_deadline ? kOwnedDeadline : 0}));
+  if (at.dead()) co_return Result<>();
   if (has_deadline) timed_leaves_.insert(tree);
   std::vector<uint64_t> opened{root};
   Result<> used = co_await fill(cx, at, root, tree, opened);
@@ -78,7 +79,7 @@ rt::Task<Result<>> OwnershipLoad::own_tree(rt::Cx& cx, Visit at) {
 
 rt::Task<Result<>> OwnershipLoad::fill(rt::Cx& cx, Visit& at, uint64_t scope, std::string path,
                                        std::vector<uint64_t>& opened) {
-  const bool is_timed = timed_leaves_.contains(path);
+  const bool is_timed = !at.dead() && timed_leaves_.contains(path);
   for (uint64_t left = 1 + at.random.below(2); left > 0 && !at.dead(); --left)
     ASPEN_CO_CHECK(co_await add_item(cx, at, scope, path));
   for (int i = 0; i < 2 && opened.size() < 4 && !at.dead() && at.random.chance(0.7); ++i) {
