@@ -1,5 +1,6 @@
 #include "capi/node_handle.h"
 
+#include <cmath>
 #include <future>
 
 #include "capi/process/simulated.h"
@@ -27,7 +28,7 @@ Result<> check_timeout(const NodeHandle& node, int64_t timeout_ns) {
   if (!node.has_uniform_endings()) {
     return fail(Code::INVALID_ARGUMENT,
                 "timeout is {:.1f}; it must be more than 0 seconds (timeout_ns must not be negative)",
-                static_cast<double>(timeout_ns / kMillisecond) / 1000);
+                std::floor(static_cast<double>(timeout_ns) / kMillisecond) / 1000);
   }
   return std::unexpected(
       Error(Code::DEADLINE_EXCEEDED, Applied::NO,

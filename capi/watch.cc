@@ -176,7 +176,7 @@ int32_t aspen_watch_next_within(aspen_watch_t* watch, int64_t timeout_ns, aspen_
   auto state = aspen::capi::make_op(queue, tag, op);
   Result<> valid = fail(Code::SHUTDOWN, "the node of the watch is closed");
   if (node != nullptr) valid = aspen::capi::check_timeout(*node, timeout_ns);
-  if (valid && !watch->reads->admit(state))
+  if (valid && !*watch->closed && !watch->reads->admit(state))
     valid = fail(Code::INVALID_ARGUMENT, "another call waits for this watch's next events; one at a time");
   if (!valid) {
     fail_read(*state, valid.error(), *watch->closed, watch->handle.uniform_endings);

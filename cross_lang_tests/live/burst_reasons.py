@@ -16,7 +16,7 @@ REASONS = {
         event_log_cursor_save event_log_delete event_log_get event_log_producer event_log_trim fold_checkpoint_delete
         fold_get group_wait held_info held_release held_wait_lost jobs_cancel jobs_cron_ticks jobs_lookup jobs_pause
         jobs_purge jobs_resume jobs_retry jobs_schedule_remove jobs_terminate jobs_worker_cancel_grace
-        jobs_worker_change jobs_worker_configure
+        jobs_worker_change jobs_worker_configure jobs_worker_confine
         jobs_worker_drain jobs_worker_end jobs_worker_release jobs_worker_renamed jobs_worker_ticket jobs_worker_version
         lock_acquire
         mesh_nat mesh_ping model_query_count plugin_unload queue_delete queue_discard queue_get queue_redrive

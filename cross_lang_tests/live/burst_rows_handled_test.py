@@ -423,6 +423,20 @@ async def workflow_signals(burst: Burst) -> None:
     await run_workflows(burst, signalled, lambda job, n: job.signal("data", burst.value(n), timeout=WAIT))
 
 
+@row("jobs_send_request jobs_worker_reply", size_max=64 * KIB, count_max=1000)
+async def workflow_requests(burst: Burst) -> None:
+    async def answering(_, flow):
+        got = []
+        flow.on("data", lambda value: got.append(burst.number(value)) or value)
+        await flow.condition(lambda: got)
+        return got[0]
+
+    async def ask(job, number):
+        assert burst.number(await job.request("data", burst.value(number), timeout=WAIT)) == number
+
+    await run_workflows(burst, answering, ask)
+
+
 @row("jobs_values", size_max=64 * KIB, count_max=1000)
 async def workflow_values(burst: Burst) -> None:
     async def publishing(number, flow):

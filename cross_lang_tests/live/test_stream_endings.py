@@ -2,7 +2,7 @@
 
 A program `streams` prints a line when it is ready, and then one for each command:
 
-    open KIND NAME   opens a stream, with the defaults of 0.5. A take or a lock has nothing to open, and each read is one
+    open KIND NAME   opens a stream, with the 0.5 defaults. A take or a lock has nothing to open, and each read is one
     read TIMEOUT     reads an item; TIMEOUT is none, short, zero, negative or largest. A watch reads a batch
     loop             takes an item as a loop does
     do ACTION        close or drain
@@ -171,7 +171,8 @@ def test_abandoned_reads_take_nothing(programs, feeder, language, count):
 
 def sanitized(language):
     """The engine is instrumented too once `make asan` has built it."""
-    libraries = next(path for path in (ROOT / "build/asan/lib", f"{BUILD}/lib") if os.path.exists(f"{path}/libaspen.so"))
+    folders = ROOT / "build/asan/lib", f"{BUILD}/lib"
+    libraries = next(path for path in folders if os.path.exists(f"{path}/libaspen.so"))
     program = f"{WORK}/streams-{language}-asan"
     source = ["-xc" if language == "c" else "-std=c++20", f"{SOURCES}/streams.{language}", f"-I{ROOT}/capi/include"]
     linking = [f"-L{libraries}", f"-Wl,-rpath,{libraries}", "-laspen", "-pthread", "-o", program]
@@ -181,7 +182,8 @@ def sanitized(language):
 
 
 def under_valgrind(language):
-    checks = ["--error-exitcode=9", "--leak-check=full", "--errors-for-leak-kinds=definite", "--show-leak-kinds=definite"]
+    checks = ["--error-exitcode=9", "--leak-check=full"]
+    checks += ["--errors-for-leak-kinds=definite", "--show-leak-kinds=definite"]
     return ["valgrind", "--quiet", "--fair-sched=yes", *checks, *command(language, "streams")]
 
 

@@ -218,10 +218,9 @@ void add_ticket(Program& program) {
       ->option_text("PREFIX")
       ->each([wanted](const std::string&) { wanted->has_prefix = true; });
   creation
-      ->add_option(
-          "--allow", wanted->allow,
-          "only this permission, on names that start with PREFIX or on one =NAME; repeatable. One of" +
-              permission_list())
+      ->add_option("--allow", wanted->allow,
+                   "only this permission, on names with PREFIX, or on one =NAME; repeatable. One of" +
+                       permission_list())
       ->option_text("PERMISSION[:PREFIX]")
       ->allow_extra_args(false)
       ->check([](const std::string& entry) {

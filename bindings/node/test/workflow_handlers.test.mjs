@@ -85,6 +85,21 @@ inBothModes('a condition times out, holds at once, or fails', async (t) => {
   assert.deepEqual(await job.result(), [false, true, 'TypeError', 'timer']);
 });
 
+inBothModes('a condition still holds when its branch goes on', async (t) => {
+  const { job } = await start(t, async (_, flow) => {
+    let free = true;
+    return Promise.all([0, 1, 2].map(async () => {
+      await flow.condition(() => free);
+      const seen = free;
+      free = false;
+      await flow.sleep(1);
+      free = true;
+      return seen;
+    }));
+  }, NEW);
+  assert.deepEqual(await job.result(), [true, true, true]);
+});
+
 test('a wait that loses a native race stays open, and a second one pauses the run', async (t) => {
   const { race } = Promise;
   const { job } = await start(t, async (_, flow) => {

@@ -5,6 +5,7 @@ import random
 import signal
 import sys
 import threading
+from typing import Any
 
 import aspen
 
@@ -15,20 +16,20 @@ class Interrupt(BaseException):
     pass
 
 
-def interrupt(_number, frame):
+def interrupt(_number: int, frame: Any) -> None:
     """Once a read has left its wait, the program could not tell whether it has got the item."""
     if frame.f_code.co_filename.endswith("_base/_run.py") and frame.f_code.co_name == "run":
         raise Interrupt
     signal.setitimer(signal.ITIMER_REAL, 0.001)
 
 
-def value_of(item):
+def value_of(item: Any) -> Any:
     if isinstance(item, aspen.Event):
-        return item.entry.value.decode()
+        return item.entry and item.entry.value.decode()
     return (item if isinstance(item, bytes) else getattr(item, "data", None) or item.value).decode()
 
 
-def open_stream(node, kind, name):
+def open_stream(node: Any, kind: str, name: str) -> Any:
     if kind in ("subscription", "group"):
         return node.subscribe(name, "workers" if kind == "group" else None, delivery="reliable")
     if kind == "log":
@@ -41,12 +42,12 @@ def open_stream(node, kind, name):
 
 
 class Reader:
-    def __init__(self, node, kind, name):
+    def __init__(self, node: Any, kind: str, name: str) -> None:
         self.node, self.kind, self.name = node, kind, name
         self.stream = open_stream(node, kind, name)
-        self.events = []
+        self.events: list[Any] = []
 
-    def read(self, timeout=None):
+    def read(self, timeout: float | None = None) -> Any:
         if self.kind == "lock":
             with self.node.lock(self.name, timeout=timeout):
                 return "1"
@@ -61,21 +62,21 @@ class Reader:
             self.events += self.stream.next(timeout=timeout).events
         return value_of(self.events.pop(0))
 
-    def loop(self):
+    def loop(self) -> Any:
         return self.read() if self.stream is None else next(map(value_of, self.stream), "end")
 
-    def act(self, action):
+    def act(self, action: str) -> str:
         (self.node.close if action == "close-node" else getattr(self.stream, action))()
         return "ok"
 
-    def read_within(self, seconds):
+    def read_within(self, seconds: float) -> Any:
         signal.setitimer(signal.ITIMER_REAL, seconds)
         try:
             return self.read()
         finally:
             signal.setitimer(signal.ITIMER_REAL, 0)
 
-    def during(self, action):
+    def during(self, action: str) -> Any:
         if action == "cancel":
             return self.read_within(0.02)
         other = threading.Timer(0.02, self.act, [action])
@@ -85,8 +86,9 @@ class Reader:
         finally:
             other.join()
 
-    def abandon(self, count, seed):
-        choices, items = random.Random(seed), []
+    def abandon(self, count: str, seed: str) -> str:
+        choices = random.Random(seed)
+        items: list[str] = []
         while len(items) < int(count):
             # Now and then long enough for a take, which needs a write.
             patience = 1e-6 + choices.random() * choices.choice([0.1, *[0.001] * 7])
@@ -94,7 +96,7 @@ class Reader:
                 items.append(choices.choice([self.read, self.read_within])(patience))
         return " ".join(items)
 
-    def run(self, verb, *arguments):
+    def run(self, verb: str, *arguments: str) -> Any:
         try:
             if verb == "read":
                 return self.read(TIMEOUTS[arguments[0]])
@@ -107,9 +109,10 @@ class Reader:
             return error.code
 
 
-def main():
+def main() -> None:
     signal.signal(signal.SIGALRM, interrupt)
-    node = reader = None
+    node: Any = None
+    reader: Any = None
     print("ready", flush=True)
     for verb, *arguments in map(str.split, sys.stdin):
         if verb == "open":

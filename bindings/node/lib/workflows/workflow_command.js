@@ -53,6 +53,8 @@ class Command {
   signal;
   /** @type {(() => boolean) | undefined} the predicate of a condition */
   holds;
+  /** @type {(() => void) | undefined} issues a condition that held when it was made */
+  issue;
   /** The engine's name for it, or 0 if it was not issued. */
   number = 0n;
   /** Whether the sender of its signal waits for a reply. */

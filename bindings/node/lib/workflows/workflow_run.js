@@ -255,7 +255,14 @@ class WorkflowRun {
     const { routine } = command;
     try {
       const request = build();
-      if (request.holds?.()) return command.succeed(true);
+      if (request.holds?.()) {
+        if (!this.#inTurn || routine.state !== 'running') return command.succeed(true);
+        // Another branch can make it false before an `await` returns, so the end of the turn decides.
+        command.holds = request.holds;
+        command.issue = () => this.#open(command, method, () => request);
+        return routine.add(command);
+      }
+      command.issue = undefined;
       const place = this.inference?.callerOf(method) ?? '';
       if (request.kind === api.JOBS_COMMAND_WAIT) command.signal = request.name;
       command.holds = request.holds;
@@ -377,8 +384,9 @@ class WorkflowRun {
         deliver();
       });
       setImmediate(() => {
-        this.#inTurn = false;
         const met = this.#routine.metCondition();
+        if (!met) this.#routine.conditions.forEach((condition) => condition.issue?.());
+        this.#inTurn = false;
         if (!met) this.#blocked();
         resolve(met && this.#turn(() => this.#meet(...met)));
       });

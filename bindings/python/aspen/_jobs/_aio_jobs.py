@@ -58,7 +58,9 @@ class Job(JobBase):
         """As `aspen.Job.signal`."""
         await run(_api.jobs_signal(self._node, self.id, name, *encode(value, "signal's value"), timeout=timeout))
 
-    async def request(self, name: str, value: object = None, *, timeout: Duration | None = None, returns: Any = Any) -> Any:
+    async def request(
+        self, name: str, value: object = None, *, timeout: Duration | None = None, returns: Any = Any
+    ) -> Any:
         """As `aspen.Job.request`."""
         return await run(self._request(name, value, timeout, returns))
 

@@ -39,7 +39,9 @@ def _scalars(values: Iterable[object], depth: int) -> Iterator[object]:
             yield from _scalars(_parts(value), depth - 1)
 
 
-def describe_arguments(function: Callable[..., object], args: tuple[object, ...], captured: Callable[[object], Iterable[object]] | None) -> bytes:
+def describe_arguments(
+    function: Callable[..., object], args: tuple[object, ...], captured: Callable[[object], Iterable[object]] | None
+) -> bytes:
     """Empty if nothing is known. It leaves out what steps usually change: captured containers, and lists."""
     if isinstance(function, partial):
         args = (*function.args, *args, *function.keywords.values())

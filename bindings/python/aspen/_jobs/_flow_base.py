@@ -190,7 +190,8 @@ class FlowBase(JobAttempt):
         return met, command
 
     def _start(self, kind: str, payload: object, options: SubmitOptions) -> Command:
-        command = Command(_native.JOBS_COMMAND_START, to_name(kind, "job kind"), self._place(), lambda id, _: id.decode())
+        name = to_name(kind, "job kind")
+        command = Command(_native.JOBS_COMMAND_START, name, self._place(), lambda id, _: id.decode())
         command.data, command.json = encode(payload, "payload")
         if given := submitted(options):
             command.confined = given.pop("confined")

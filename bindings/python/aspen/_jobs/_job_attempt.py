@@ -31,6 +31,7 @@ Request = tuple[
     list[str],
     list[str],
     bool,
+    bool,
 ]
 
 

@@ -16,7 +16,9 @@ from .._base._lifetime import NodeBase
 from .._base._types import Bytes
 from ..errors import InvalidArgument
 
-_OF_THE_NODE = frozenset({"_was_closed", "_forks", "_interceptors", "_release", "_stores", "_store_handles", "_workers"})
+_OF_THE_NODE = frozenset(
+    {"_was_closed", "_forks", "_interceptors", "_release", "_stores", "_store_handles", "_workers"}
+)
 
 
 @dataclass(frozen=True, slots=True)

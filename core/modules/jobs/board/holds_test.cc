@@ -24,8 +24,8 @@ class Family : public TestMachine {
   }
   Receipt take() { return one(Take{worker, 1}).deliveries.at(0).receipt; }
   // Submits a job, and returns the lease that owns it.
-  kv::LeaseId submit_for(Request owner) {
-    Step step = make_step("k", std::move(owner));
+  kv::LeaseId submit_for(const Request& owner) {
+    Step step = make_step("k", owner);
     step.claim = {grant(), 1};
     EXPECT_TRUE(run(step));
     one(Submit{{""}});

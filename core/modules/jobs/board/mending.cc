@@ -101,6 +101,7 @@ class KindMender {
       if (const WallNs next = decode_row<ScheduleRow>(rows_, value).next; next != 0)
         push(state_.timers, Table::timer, timed(next, 0) + name);
     });
+    drop_holds();
     erase_unless_in(key(Table::serial), schedule_key(kind_, {}));
     erase_unless_in(key(Table::schedule_rights), schedule_key(kind_, {}));
     for (const Bytes& work : {key(Table::job), schedule_key(kind_, {})})
@@ -110,6 +111,22 @@ class KindMender {
 
  private:
   Bytes key(Table table, BytesView rest = {}) const { return row_key(kind_, table, rest); }
+
+  // The kind's workers are dropped, so nothing would release their handlers.
+  void drop_holds() {
+    std::vector<JobRef> held;
+    rows_.scan(key(Table::holds),
+               [&](const Bytes& id, const Bytes& /*value*/) { held.push_back({kind_, from_sortable(id)}); });
+    while (!held.empty()) {
+      const Bytes row = holds_key(held.back());
+      held.pop_back();
+      const std::optional<Bytes> value = rows_.get(row);
+      if (!value) continue;
+      if (const auto parent = decode_row<HoldsRow>(rows_, *value).parent) held.push_back(*parent);
+      rows_.erase(row);
+    }
+    rows_.erase_all(key(Table::handler));
+  }
 
   bool knows_descendants() const { return rows_.cluster_version() >= kv::kClusterVersionDescendants; }
 

@@ -38,7 +38,7 @@ Result<Outcome> Board::own(ClaimId id, const OwnInScope* scope) {
 }
 
 Result<Outcome> Board::own(ClaimId id, const OwnUntil& request) {
-  ASPEN_TRY(const Outcome outcome, own(id, &request.scope));
+  ASPEN_TRY(Outcome outcome, own(id, &request.scope));
   if (ASPEN_MUTANT("scope-deadline-needs-owner")) return outcome;
   const WallNs deadline = object_.now() + request.time_left;
   ASPEN_CHECK(object_.grant(id, codec::encode(ScopedJob{outcome.first_id, request.scope, id, 0, deadline})));

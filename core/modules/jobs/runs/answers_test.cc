@@ -81,6 +81,29 @@ TEST_F(Handlers, OnlyABranchThatNothingHasAwaitedPausesTheRun) {
   }
 }
 
+TEST_F(Handlers, AMendedBranchMayAddStepsBeforeRecordedOnes) {
+  for (const uint32_t failed : {0, 1}) {
+    rows_.clear();
+    record_in_sequence({"reserve", "charge"});
+    log_->append({{.kind = EntryKind::note, .key = std::string(board::kBranchesKey), .status = failed}});
+    flush();
+    begin(kExplicit);
+    issue({.name = "audit", .concurrent = true});
+    issue({.name = "reserve"});
+    EXPECT_EQ(turn(), failed > 0 ? "2=reserve" : "");
+  }
+}
+
+TEST_F(Handlers, TimersThatChangePlacesPauseTheRunButAChangedOneDoesNot) {
+  for (const auto& [first, second] : {std::pair(3, 3600), std::pair(5, 3600), std::pair(3600, 3)}) {
+    begin();
+    for (const int seconds : {first, second})
+      issue({.kind = CommandKind::sleep, .duration = seconds * kSecond, .concurrent = true});
+    turn();
+    EXPECT_EQ(turns_->problem().contains("changed places"), first == 3600);
+  }
+}
+
 TEST_F(Handlers, AStepThatLosesAgainstATimerIsSparedIfItIsAwaitedAgainOrRacesAreExplicit) {
   for (const bool infers : {true, false}) {
     rows_.clear();

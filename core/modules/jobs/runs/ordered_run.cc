@@ -197,7 +197,7 @@ class OrderedRun final : public Run {
   // False while it lets a sole member raise the cluster version, which the mark for `aspen doctor` needs.
   bool notes_failed_branches() {
     const std::map<uint64_t, std::string>& failed = turns_->failed_branches();
-    if (compensating_ || !turns_->is_live() || failed.size() == log_.failed_branches()) return true;
+    if (compensating_ || !turns_->has_replayed() || failed.size() == log_.failed_branches()) return true;
     if (!std::exchange(asks_version_, true)) {
       spawn("workflow version", [this](rt::Cx& cx) -> rt::Task<Result<>> {
         std::ignore = co_await store().has_version(cx, kv::kClusterVersionDescendants);

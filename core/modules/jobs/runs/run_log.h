@@ -26,6 +26,7 @@ struct Record {
   uint32_t turn = 0;
   uint32_t branch = 0;
   std::string digest = {};
+  DurationNs duration = 0;
   std::optional<size_t> last_event = {};  // an index into its scope's events
   bool reopened = false;                  // that event no longer counts
   bool fatal = false;                     // a retry of the job reopens it

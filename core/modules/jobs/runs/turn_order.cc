@@ -60,7 +60,9 @@ Turns::Verdict Turns::check_turn(TimeNs now) {
   // What a function says after a wait for something else must not be taken for a compensation's.
   if (options_.reviews)
     return ended_ || commitments_.has_open() || turn_ < stored_events_ ? Verdict() : Blocked();
-  const bool differs = !ahead_.empty() && (ended_ || is_missing() || !fresh_.empty());
+  // The recorded run went on without a branch that had failed. Once that is mended, its commands are new.
+  const bool is_mended = log_.failed_branches() > failed_branches_.size();
+  const bool differs = !ahead_.empty() && (ended_ || is_missing() || (!fresh_.empty() && !is_mended));
   if (options_.rules.strict && differs && !failed_ && !ASPEN_MUTANT("run-ignores-changed-code")) {
     const bool may_catch_up = !ended_ && !options_.rules.fixes_order && (came_early_ || has_strays()) &&
                               !ASPEN_MUTANT("run-demands-order");

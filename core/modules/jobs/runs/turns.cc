@@ -104,6 +104,7 @@ void Turns::issue(Command command, const Result<>& valid) {
   interrupted_ = false;
   check_order(one, name);
   check_swap(one);
+  check_timer_swap(one);
   if (one.record->kind && one.record->kind != one.command.entry_kind())
     diverge(changed_code(describe(one) + " was another kind of command when it was recorded"));
   claim(one);
@@ -179,6 +180,20 @@ void Turns::check_swap(const Issued& one) {
       describe(one) + " has another payload than the recorded one; make a payload that varies in a step";
   if (!options_.rules.checks_all) return warn(problem);
   diverge(problem + ", or deploy the code that the run began with" + kNamesOnlyHint);
+}
+
+// Timers have no names, so two of one turn that change places would get each other's deadlines.
+void Turns::check_timer_swap(const Issued& one) {
+  const Record& record = *one.record;
+  if (record.kind != EntryKind::sleep || record.loose || record.duration == one.command.duration ||
+      options_.reviews || !options_.rules.strict || ASPEN_MUTANT("run-swaps-timers"))
+    return;
+  const std::string timers = fmt::format("{} {}", board::kSleepName, record.turn);
+  moved_.emplace(timers, std::to_string(record.duration));
+  if (!moved_.contains({timers, std::to_string(one.command.duration)})) return;
+  const std::string problem =
+      "two timers or conditions have changed places; start them in the recorded order";
+  options_.rules.checks_all ? diverge(problem + kNamesOnlyHint) : warn(problem);
 }
 
 // Finds out where its outcome will come from.

@@ -71,6 +71,7 @@ class Turns {
   Commitments& commitments() { return commitments_; }
   const Commitments& commitments() const { return commitments_; }
   const std::string& scope() const { return scope_name_; }
+  bool has_replayed() const { return live_; }
   // All stored events were delivered, and the code fits them.
   bool is_live() const { return live_ && problem_.empty(); }
   bool is_halted() const { return halted_; }
@@ -110,6 +111,7 @@ class Turns {
   Disorder disorder_of(const Issued& one, const std::string& name) const;
   void check_order(const Issued& one, const std::string& name);
   void check_swap(const Issued& one);
+  void check_timer_swap(const Issued& one);
   void check_previous_wait(const Issued& one);
   void diverge(std::string problem);
   void warn(std::string text);
