@@ -19,11 +19,12 @@ class Reads::Read final : public node::Operation {
   }
 
   void prepare(const node::Target& target, uint64_t /*id*/) override {
-    if (abandoned_read() == nullptr) begin_fetch(target);
+    if (abandoned_read() == nullptr && !is_overtaken()) begin_fetch(target);
   }
 
   rt::Task<Result<>> run(const node::Target& target, rt::Cx& cx) override {
     while (phase_ == Phase::waiting) {
+      if (is_overtaken()) co_return fail(Code::CANCELLED, "another read has begun");
       OpState* const before = abandoned_read();
       if (before != nullptr && !before->done() && !ASPEN_MUTANT("capi-read-overtakes-abandoned")) {
         ASPEN_CO_CHECK(co_await reads_->finished_.wait(cx));
@@ -63,6 +64,13 @@ class Reads::Read final : public node::Operation {
     const auto last = reads_->last_.find(stream_);
     OpState* const read = last != reads_->last_.end() ? last->second.read.get() : nullptr;
     return read != nullptr && read->abandoned() && !read->was_seen() ? read : nullptr;
+  }
+
+  // This one is abandoned or a follow-up, and the program's next read has begun its fetch first.
+  bool is_overtaken() const {
+    const auto last = reads_->last_.find(stream_);
+    const OpState* const other = last != reads_->last_.end() ? last->second.read.get() : nullptr;
+    return other != nullptr && !other->abandoned() && !other->was_seen() && state_->abandoned();
   }
 
   void begin_fetch(const node::Target& target) {
