@@ -23,6 +23,12 @@ def interrupt(_number: int, frame: Any) -> None:
     signal.setitimer(signal.ITIMER_REAL, 0.001)
 
 
+def disarm() -> None:
+    """Stopping the timer is not enough: a signal that is pending would start it again."""
+    signal.signal(signal.SIGALRM, lambda *_: None)
+    signal.setitimer(signal.ITIMER_REAL, 0)
+
+
 def value_of(item: Any) -> Any:
     if isinstance(item, aspen.Event):
         return item.entry and item.entry.value.decode()
@@ -53,7 +59,7 @@ class Reader:
                 return "1"
         if self.kind == "take":
             item = self.node.queue(self.name).take(timeout=timeout)
-            signal.setitimer(signal.ITIMER_REAL, 0)
+            disarm()
             item.ack()
             return value_of(item)
         if self.kind != "watch":
@@ -70,11 +76,12 @@ class Reader:
         return "ok"
 
     def read_within(self, seconds: float) -> Any:
+        signal.signal(signal.SIGALRM, interrupt)
         signal.setitimer(signal.ITIMER_REAL, seconds)
         try:
             return self.read()
         finally:
-            signal.setitimer(signal.ITIMER_REAL, 0)
+            disarm()
 
     def during(self, action: str) -> Any:
         if action == "cancel":
@@ -110,7 +117,6 @@ class Reader:
 
 
 def main() -> None:
-    signal.signal(signal.SIGALRM, interrupt)
     node: Any = None
     reader: Any = None
     print("ready", flush=True)
