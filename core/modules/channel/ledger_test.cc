@@ -33,8 +33,23 @@ class LedgerTest : public testing::Test {
     for (Host& host : hosts_) exchange(host);
     peer_.record.offers.erase(offer_of(inboxes_.extract(id).mapped().terms()));
   }
+  // The mesh shows one more node of the group "g", which has just failed.
+  void fail_member() {
+    mesh::Peer& member = failed_.emplace_back(peer_);
+    member.record.node.key[0] = static_cast<uint8_t>(failed_.size());
+    member.record.offers = {offer_of({.subscription = 1, .delivery = DeliveryClass::reliable, .group = "g"})};
+    member.state = mesh::State::failed;
+    member.gone_at = now_;
+    for (Host& host : hosts_) host.router.update({member, {}, {}}, now_);
+  }
+  void pass(int seconds) {
+    for (; seconds > 0; --seconds, now_ += kSecond) {
+      for (Host& host : hosts_) host.router.expire(now_);
+    }
+  }
   Host& start(Debts inherited = {}) {
     Host& host = hosts_.emplace_back(*this, hosts_.size() + 1);
+    for (const mesh::Peer& member : failed_) host.router.update({member, {}, {}}, now_);
     host.router.update({peer_, {}, {}}, now_);
     host.ledger = std::make_shared<Ledger>(host.router, std::move(inherited));
     return host;
@@ -88,6 +103,7 @@ class LedgerTest : public testing::Test {
   TimeNs now_ = kSecond;
   mesh::Peer peer_;
   mesh::Peer self_;
+  std::vector<mesh::Peer> failed_;
   PolicyTable policies_;
   std::list<Host> hosts_;
   std::map<uint64_t, Inbox> inboxes_;
@@ -152,6 +168,35 @@ TEST_F(LedgerTest, AGroupWithoutMembersIsAwaitedByTheNextHost) {
   subscribe(2, DeliveryClass::reliable, "g");
   exchange(next);
   EXPECT_EQ(handle(2), "1* 2* 3* ");
+}
+
+TEST_F(LedgerTest, AGroupIsAwaitedForAMinuteAfterItsLastMemberWhoeverFailedBefore) {
+  for (const int earlier_by : {1, 30, 59, 61, 200}) {
+    for (const int way : {0, 1, 2, 3}) {
+      const bool closes = way % 2 == 0;
+      const bool moves = way >= 2;
+      SCOPED_TRACE(fmt::format("{} s earlier, closes: {}, moves: {}", earlier_by, closes, moves));
+      hosts_.clear();
+      inboxes_.clear();
+      peer_.record.offers.clear();
+      failed_.clear();
+      subscribe(1, DeliveryClass::reliable, "g");
+      Host* host = &start();
+      fail_member();
+      pass(earlier_by);
+      publish(*host, {1});
+      unsubscribe(1);
+      if (!closes) fail_member();
+      if (moves) publish(*(host = &move_from(*host)), {1});
+      publish(*host, {2, 3, 4});
+      pass(58);
+      subscribe(2, DeliveryClass::reliable, "g");
+      exchange(*host);
+      std::string handled = handle(2);
+      std::ranges::sort(handled);
+      EXPECT_EQ(handled, "    ****1234");
+    }
+  }
 }
 
 TEST_F(LedgerTest, ASubscriberThatTheMeshHasForgottenGetsOrCountsEachOutput) {

@@ -116,6 +116,7 @@ class Outbox {
   void set_capabilities(const mesh::Capabilities& capabilities) { capabilities_ = capabilities; }
   bool live() const { return failed_at_ == kNever; }
   TimeNs failed_at() const { return failed_at_; }
+  bool expired() const { return expired_; }
   bool left() const { return left_; }
   bool was_attached() const { return was_attached_; }
   size_t bytes() const { return bytes_; }

@@ -156,6 +156,14 @@ Router::Audience Router::audience(const std::string& channel, const Producer* pr
   // A direct producer waits for its consumer, and a selective one decides what a new consumer gets.
   if (producer != nullptr && (producer->selective() || producer->options->to)) return all;
   all.vacant = feeds_.vacancies.match(channel);
+  // A member that failed before the last one closed would drop the message sooner.
+  std::erase_if(all.groups, [&](const auto& group) {
+    const auto vacancy = all.vacant.find(group.first);
+    return vacancy != all.vacant.end() && !ASPEN_MUTANT("channel-failed-member-hides-vacancy") &&
+           std::ranges::all_of(group.second, [&](const Feed* member) {
+             return member->outbox.failed_at() < vacancy->second - kFailedWindowTime;
+           });
+  });
   for (const auto& [group, members] : all.groups) all.vacant.erase(group);
   for (const auto& [feed, outcome] : all.refused) all.vacant.erase(feed->terms.group);
   return all;

@@ -84,7 +84,7 @@ class Router {
 
   // For ledgers. A creditor is known while it has a feed, or messages wait for one.
   const Feed* find(const Receiver& receiver);
-  bool knows(const Creditor& creditor);
+  bool knows(const Creditor& creditor, bool counts_failed = true);
   void expect(const Creditor& creditor);
   void note_recall() { feeds_.changed = has_recalled_ = true; }
 

@@ -8,12 +8,12 @@
 namespace aspen::channel {
 
 // Members with free space take turns. The first round starts at a random one, or else publishers that send a
-// single message would all choose the same.
+// single message would all choose the same. Of failed members, the one that failed last keeps it longest.
 Feed& Router::choose(const std::vector<Feed*>& members, TimeNs now) const {
   auto rank = [now](const Feed* feed) {
     const auto liveness =
         ASPEN_MUTANT("channel-group-feeds-silent") ? net::Liveness::answering : feed->outbox.liveness();
-    return std::tuple(!feed->outbox.live(), feed->frozen || feed->outbox.unresponsive(now), liveness,
+    return std::tuple(-feed->outbox.failed_at(), feed->frozen || feed->outbox.unresponsive(now), liveness,
                       feed->full(), feed->turn);
   };
   Feed* best = members[self_.record.session % members.size()];

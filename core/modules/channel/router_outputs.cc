@@ -11,16 +11,20 @@ const Feed* Router::find(const Receiver& receiver) {
   return found == outbox->feeds().end() ? nullptr : &found->second;
 }
 
-bool Router::knows(const Creditor& creditor) {
+bool Router::knows(const Creditor& creditor, bool counts_failed) {
   if (creditor.group.empty()) return find(creditor.single) != nullptr || unknown_.contains(creditor.single);
   std::vector<Feed*> matching;
   feeds_.routes.match(creditor.pattern, matching);
   return feeds_.vacancies.match(creditor.pattern).contains(creditor.group) ||
-         std::ranges::any_of(matching, [&](const Feed* feed) { return feed->terms.group == creditor.group; });
+         std::ranges::any_of(matching, [&](const Feed* feed) {
+           return feed->terms.group == creditor.group &&
+                  (counts_failed ? !feed->outbox.expired() : feed->outbox.live());
+         });
 }
 
+// A group's last member may have closed after the failed ones failed.
 void Router::expect(const Creditor& creditor) {
-  if (knows(creditor) || ASPEN_MUTANT("output-group-is-forgotten")) return;
+  if (knows(creditor, false) || ASPEN_MUTANT("output-group-is-forgotten")) return;
   if (creditor.group.empty()) {
     unknown_.try_emplace(creditor.single, creditor.pattern);
   } else if (feeds_.keeps_vacancies) {
@@ -36,7 +40,8 @@ void Router::note_creditors(Ledger& ledger, const Audience& all) const {
   }
   for (const auto& [group, members] : all.groups) {
     for (const Feed* member : members) {
-      if (member->terms.redelivers()) ledger.note_creditor({member->terms.group, member->pattern});
+      if (member->terms.redelivers() && !member->outbox.expired())
+        ledger.note_creditor({member->terms.group, member->pattern});
     }
   }
   for (const auto& [name, until] : all.vacant) {
