@@ -200,6 +200,14 @@ TEST_F(Descendants, AJobThatStatesNoRightsInheritsThemAsALimit) {
   EXPECT_THAT(outcome(call(admin_, &Jobs::retry, "k/1")), HasSubstr("was revoked; submit a new job"));
 }
 
+TEST_F(Descendants, ARevocationCancelsAnHeirThatNoWorkerHolds) {
+  ASSERT_EQ(submit(admin_, "k", {}), "ok");
+  ASSERT_EQ(submit(*first_, "k", {}), "ok");
+  revoke_submitter();
+  EXPECT_TRUE(eventually([&] { return info("k/2").state == "cancelled"; }));
+  EXPECT_EQ(info("k/1").state, "ready");
+}
+
 TEST_F(Descendants, AWorkerCanRefuseAJobWithoutRights) {
   ASSERT_EQ(submit(admin_, "k", {}), "ok");
   ASSERT_EQ(submit(admin_, "k", {.confined = true}), "ok");

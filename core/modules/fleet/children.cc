@@ -72,12 +72,14 @@ rt::Task<Result<bool>> GroupClient::remove_where(rt::Cx& cx, std::string name, u
     ASPEN_CO_TRY(Group group, co_await read_tree(cx, name, life, edit));
     life = group.life;
     keys.clear();
+    bool changed = false;
     for (TreeNode& node : group.spec.tree->nodes) {
       if (!chosen(node)) continue;
-      node.removing = true;
+      changed |= !std::exchange(node.removing, true);
       keys.insert(node.key);
     }
     if (keys.empty()) co_return false;
+    if (!changed) break;
     edit.expect(group.key(), group.revision).put(group.key(), codec::encode(group.spec));
     ASPEN_CO_TRY(written, co_await edit.commit(cx, store_));
   }

@@ -81,6 +81,19 @@ rt::Task<Result<>> await_work(rt::Cx& cx, module::SystemStore& store, module::Sp
   co_return Result<>();
 }
 
+rt::Task<void> end_supervised_jobs(rt::Cx& cx, Services& services, std::vector<Scoped> owned) {
+  GroupClient groups(services);
+  const auto is_job = [](const Stored& member) { return member.record.policy.is_job(); };
+  for (const Scoped& one : owned) {
+    if (!one.is_group || ASPEN_MUTANT("scope-daemon-ends-before-supervised-jobs")) continue;
+    const Result<kv::GetReply> deed = co_await services.node.store->get(cx, {one.deed_key()});
+    if (!deed || !deed->record) continue;
+    const Result<Group> group = co_await groups.read(cx, one.name, deed->record->mod_revision);
+    if (group && std::ranges::any_of(group->members, is_job))
+      co_await groups.wind_down(cx, one.name, group->life);
+  }
+}
+
 rt::Task<Result<>> end_scoped(rt::Cx& cx, Services& services, Scoped owned) {
   ASPEN_CO_CHECK(co_await (owned.is_group ? end_scoped_group(cx, services, owned)
                                           : end_scoped_daemon(cx, services, owned.name, owned.tag)));
@@ -145,6 +158,10 @@ void ScopeReaper::check(const Scoped& owned) {
         ASPEN_CO_CHECK(co_await await_work(cx, store, module::work_below(owned.path())));
         if (!ASPEN_MUTANT("scope-daemon-ends-before-jobs"))
           ASPEN_CO_CHECK(co_await await_work(cx, store, module::jobs_in(owned.path())));
+        std::vector<Scoped> groups;
+        std::ranges::copy_if(deeds_, std::back_inserter(groups),
+                             [&](const Scoped& one) { return one.is_group && one.tag == owned.tag; });
+        co_await end_supervised_jobs(cx, services_, std::move(groups));
         std::ignore = co_await end_scoped(cx, services_, owned);
       }
       ASPEN_CO_CHECK(co_await cx.sleep(kRecheckPeriod));

@@ -9,6 +9,7 @@
 #include "core/modules/jobs/hooks.h"
 #include "core/modules/jobs/jobs.h"
 #include "core/modules/jobs/large_results.h"
+#include "core/modules/jobs/revoked_work.h"
 #include "core/modules/queue/capacity.h"
 #include "core/modules/revocation/leased_ticket.h"
 
@@ -47,6 +48,10 @@ class JobHookHost final : public HookHost {
                                    .progress_every = kSecond};
     ASPEN_CO_TRY(std::unique_ptr<node::Watch> opened, co_await node_.watches().open(cx, request));
     co_return Changes([opened = std::move(opened)](rt::Cx& task) { return next_changes(task, *opened); });
+  }
+
+  rt::Task<Result<>> enforce_revocations(rt::Cx& cx) override {
+    return cancel_revoked_work(cx, node_.modules().get<Jobs>(), node_.modules().get<module::Authors>());
   }
 
  private:

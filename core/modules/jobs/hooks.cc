@@ -9,7 +9,6 @@
 namespace aspen::jobs {
 namespace {
 
-constexpr DurationNs kHookPeriod = 400 * kMillisecond;
 // An idle hook's cursor follows at this distance, so that compaction does not overtake it.
 constexpr uint64_t kCursorLagMax = 1000;
 constexpr size_t kEventBytesMax = 32U << 10;  // as JSON
@@ -191,6 +190,7 @@ class HookRunner final : public module::Module {
     ASPEN_CO_CHECK(co_await hooks.refresh(cx, /*local=*/true));
     rt::Region region(cx);
     region.spawn("job hook rows", [&hooks](rt::Cx& task) { return hooks.run(task); });
+    region.spawn("revoked jobs", [this](rt::Cx& task) { return host_->enforce_revocations(task); });
     do {
       reconcile(region, hooks.rows());
     } while (co_await cx.sleep_until(next_multiple(cx.now(), kHookPeriod)) && host_->leads());

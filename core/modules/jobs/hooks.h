@@ -41,6 +41,8 @@ module::Span all_hooks();
 std::string kind_in(BytesView key);
 std::string name_in(BytesView key);
 
+inline constexpr DurationNs kHookPeriod = 400 * kMillisecond;
+
 // What hooks need of a member.
 class HookHost {
  public:
@@ -55,6 +57,8 @@ class HookHost {
   // watch().
   virtual Result<bool> is_stopped(const Bytes& hook) const = 0;
   virtual rt::Task<Result<Changes>> watch(rt::Cx& cx, Bytes prefix, uint64_t first_revision) = 0;
+  // The leader's other duty, which lasts as long as it leads.
+  virtual rt::Task<Result<>> enforce_revocations(rt::Cx& cx) = 0;
 };
 
 std::unique_ptr<module::Module> make_hook_runner(const module::Context& context,

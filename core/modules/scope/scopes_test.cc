@@ -2,6 +2,8 @@
 
 #include <gmock/gmock.h>
 
+#include <thread>
+
 #include "core/modules/daemon/test_node.h"
 #include "core/modules/fleet/scoped.h"
 #include "core/modules/jobs/jobs.h"
@@ -97,6 +99,34 @@ TEST_F(ScopeTest, TheClusterEndsWhatAnOwnerLeaves) {
   EXPECT_TRUE(eventually([&] { return member_.call("?", "left").starts_with("NOT_FOUND"); }));
   EXPECT_EQ(state("k/1"), "ready");
   EXPECT_EQ(member_.call("?", "kept"), "");
+}
+
+TEST_F(ScopeTest, ADaemonOutlastsTheHandlerOfASupervisedJob) {
+  member_.host();
+  for (const std::string name : {"finished", "left"}) {
+    DaemonNode owner = client({"daemon", "job"});
+    const uint64_t scope = open_scope(owner);
+    ASSERT_EQ(spawn(owner, scope, name + "-db"), "ok");
+    ASSERT_EQ(outcome(owner.with<Scopes, daemon::GroupInfo>([&](Scopes& all, rt::Cx& cx) {
+                return all.supervise(cx, scope, name, {"a"}, {name}, {.settings = {"job=bytes"}});
+              })),
+              "ok");
+    const uint64_t worker =
+        member_.with<Jobs, uint64_t>([&](Jobs& all, rt::Cx& cx) { return all.work(cx, name, {}); }).value();
+    const auto next = [&] {
+      return member_
+          .with<Jobs, std::vector<jobs::Request>>(
+              [&](Jobs& all, rt::Cx& cx) { return all.next_requests(cx, worker); })
+          ->at(0);
+    };
+    const uint64_t token = next().token;
+    std::jthread ending([&] { name == "left" ? void(owner.close()) : void(finish(owner, scope)); });
+    EXPECT_TRUE(next().cancel);
+    for (int i = 0; i < 10; ++i, std::this_thread::sleep_for(std::chrono::milliseconds(50)))
+      ASSERT_EQ(member_.call("?", name + "-db"), "");
+    member_.node->post([=](module::ModuleSet& all) { all.get<Jobs>().fail(worker, token, "stopped"); });
+    EXPECT_TRUE(eventually([&] { return member_.call("?", name + "-db").starts_with("NOT_FOUND"); }));
+  }
 }
 
 TEST_F(ScopeTest, ADeadlineEndsInnerScopesTooAndIsNamed) {
