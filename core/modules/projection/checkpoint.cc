@@ -22,7 +22,15 @@ Bytes CheckpointRows::chunk(uint64_t generation, size_t offset) const {
   return chunks(generation) + fmt::format("{:04x}", offset / row_bytes());
 }
 
+// COMPACTED here is about the store's history, and the program would take it for the log's.
 rt::Task<Result<std::optional<Checkpoint>>> CheckpointRows::load(rt::Cx& cx) {
+  for (;;) {
+    Result<std::optional<Checkpoint>> loaded = co_await load_once(cx);
+    if (loaded || loaded.error().code != Code::COMPACTED) co_return loaded;
+  }
+}
+
+rt::Task<Result<std::optional<Checkpoint>>> CheckpointRows::load_once(rt::Cx& cx) {
   ASPEN_CO_TRY(const kv::GetReply row, co_await store_.get(cx, {key_}));
   if (!row.record) co_return std::nullopt;
   const Result<CheckpointHeader> header = codec::decode<CheckpointHeader>(row.record->value, "checkpoint");

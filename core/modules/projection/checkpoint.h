@@ -52,6 +52,7 @@ class CheckpointRows {
   rt::Task<Result<>> erase(rt::Cx& cx);
 
  private:
+  rt::Task<Result<std::optional<Checkpoint>>> load_once(rt::Cx& cx);
   Bytes chunks(uint64_t generation) const;
   Bytes chunk(uint64_t generation, size_t offset) const;
   // False if the header is no longer that of `revision`.
