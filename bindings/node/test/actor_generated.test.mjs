@@ -10,13 +10,14 @@ const CLASSES = Number(process.env.ASPEN_ACTOR_CLASSES ?? 40);
 const FIRST_SEED = Number(process.env.ASPEN_ACTOR_SEED ?? 0);
 const CALLS = 12;
 
-function assertNamed(error, suspects) {
-  // The helpers of a compiler do not name the #private field.
-  const isNamed = ({ name, compiled }) => error.message.includes(name) || (compiled && error.message.includes('has no #private members'));
+const namedBy = (declares) => (error, suspects) => {
+  // The helpers of a compiler do not name the #private field, and declared state reads no compiler output.
+  const isNamed = ({ name, compiled }) => error.message.includes(name)
+    || (declares && compiled && error.message.includes('has no #private members'));
   assert.ok(suspects.some((suspect) => suspect.risky && isNamed(suspect)), `refused with: ${error.message}`);
-}
+};
 
-async function exercise(node, kind, random, { fields, changes, define }, counts) {
+async function exercise(node, kind, random, { fields, changes, define }, counts, assertNamed) {
   let host;
   try {
     host = await node.actors.register(kind, define());
@@ -77,7 +78,7 @@ async function exerciseAll(t, defaults) {
     for (const seed of seeds) {
       const random = seeded(seed);
       const made = randomClass(random, defaults === '0.5');
-      await exercise(node, `kind${seed}`, random, made, counts)
+      await exercise(node, `kind${seed}`, random, made, counts, namedBy(defaults === '0.5'))
         .catch((error) => failures.push(`seed ${seed}: ${error.message}\n${error.actual}\n${error.expected}\n${made.source}`));
     }
   }));
