@@ -56,7 +56,7 @@ type ModuleLimits struct {
 	RPCBodyBytes         uint64 // size of a request, a reply or a part
 	RPCMethods           uint64 // methods of one service
 	RPCServices          uint64 // services that one node provides
-	RPCServiceCalls      uint64 // queued and running calls per service and node
+	RPCServiceCalls      uint64 // queued and running unary calls per service and node
 	WasmModuleBytes      uint64 // size of a WebAssembly module
 }
 

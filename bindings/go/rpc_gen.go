@@ -623,7 +623,7 @@ func apiTicketOwnId(ctx context.Context, node *Node) (result []byte, err error) 
 }
 
 // apiRpcServe makes this node a provider of the service `name`.
-func apiRpcServe(ctx context.Context, node *Node, name string, methods []string, concurrencyMax uint32, queueMax uint32, grace time.Duration) (result *apiService, err error) {
+func apiRpcServe(ctx context.Context, node *Node, name string, methods []string, concurrencyMax uint32, queueMax uint32, grace time.Duration, tellsAddress bool) (result *apiService, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -631,10 +631,12 @@ func apiRpcServe(ctx context.Context, node *Node, name string, methods []string,
 	cConcurrencyMax := C.uint32_t(concurrencyMax)
 	cQueueMax := C.uint32_t(queueMax)
 	cGraceNs := C.int64_t(grace)
+	cTellsAddress := apiFlag(tellsAddress)
 	options := C.aspen_serve_options_t{struct_size: C.sizeof_aspen_serve_options_t, timeout_ns: timeout(ctx)}
 	options.concurrency_max = cConcurrencyMax
 	options.queue_max = cQueueMax
 	options.grace_ns = cGraceNs
+	options.tells_address = cTellsAddress
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_rpc_serve(node.pointer, cName, cMethods, C.size_t(len(methods)), &options, queue, tag, op)
 	})

@@ -13,7 +13,10 @@ import (
 )
 
 // The engine limits the open calls. This also counts handlers that ignore the end of their call.
-const methodGoroutinesMax = 8192
+const (
+	methodGoroutinesMax = 8192
+	streamGoroutinesMax = 65_536
+)
 
 const idleGoroutinesMax = 128 // of one service
 
@@ -23,6 +26,7 @@ type ServeOptions struct {
 	QueueMax       uint32        // how many further calls wait; the rest are shed with ErrOverloaded
 	Grace          time.Duration // for running calls after a close: by default 5 s, or 2 s when the node closes
 	SendStacks     bool          // a panic's stack or an error's causes go to the caller, as well as to package log
+	TellsAddress   bool          // for aspen/grpc: see the rule grpc_peers
 }
 
 // A Service is a set of methods that this node provides.
@@ -43,7 +47,7 @@ type Service struct {
 }
 
 // Serve provides a service until it or the node is closed; ctx applies only to announcing it. Each call runs in its own
-// goroutine, up to 4,096 at once; further callers retry. Error: ErrAlreadyExists if this node serves name already.
+// goroutine, up to 4,096 unary ones at once; further callers retry. Error: ErrAlreadyExists if this node serves name already.
 func (n *Node) Serve(ctx context.Context, name string, methods Methods) (*Service, error) {
 	return n.ServeWith(ctx, name, methods, ServeOptions{})
 }
@@ -63,7 +67,7 @@ func (n *Node) ServeWith(ctx context.Context, name string, methods Methods, o Se
 	}
 	sort.Strings(names)
 	var err error
-	if s.handle, err = apiRpcServe(ctx, n, name, names, o.ConcurrencyMax, o.QueueMax, o.Grace); err != nil {
+	if s.handle, err = apiRpcServe(ctx, n, name, names, o.ConcurrencyMax, o.QueueMax, o.Grace, o.TellsAddress); err != nil {
 		return nil, err
 	}
 	n.hasServed.Store(true)
@@ -123,9 +127,10 @@ func (s *Service) admit(ctx context.Context, request apiRpcRequest) *incomingCal
 		}
 		return nil
 	}
-	if s.running[request.method] == methodGoroutinesMax {
+	running := s.running[request.method]
+	if running >= streamGoroutinesMax || (running >= methodGoroutinesMax && request.kind == apiRequestKindUnary) {
 		_ = apiServiceFail(s.handle, request.call, fmt.Sprintf(
-			"error: %d handlers have not returned; they must return when their context is done", methodGoroutinesMax))
+			"error: %d handlers have not returned; they must return when their context is done", running))
 		return nil
 	}
 	s.running[request.method]++

@@ -378,7 +378,8 @@ int32_t aspen_rpc_serve(aspen_node_t* node, const char* name, const char* const*
                    std::tuple{in.text("name", name), in.text_list("methods", methods, methods_count),
                               aspen::rpc::ServeOptions{.concurrency_max = given.concurrency_max,
                                                        .queue_max = given.queue_max,
-                                                       .grace = in.duration("grace_ns", given.grace_ns)}},
+                                                       .grace = in.duration("grace_ns", given.grace_ns),
+                                                       .tells_address = given.tells_address != 0}},
                    &kServiceKind);
 }
 

@@ -6209,7 +6209,7 @@ enum {
   ASPEN_LIMIT_RPC_BODY_BYTES = 39,   /* size of a request, a reply or a part */
   ASPEN_LIMIT_RPC_METHODS = 40,      /* methods of one service */
   ASPEN_LIMIT_RPC_SERVICES = 41,     /* services that one node provides */
-  ASPEN_LIMIT_RPC_SERVICE_CALLS = 42 /* queued and running calls per service and node */
+  ASPEN_LIMIT_RPC_SERVICE_CALLS = 42 /* queued and running unary calls per service and node */
 };
 
 /* How the receiver should decode a body. */
@@ -6440,6 +6440,7 @@ typedef struct aspen_serve_options {
   uint32_t concurrency_max; /* limit of unanswered requests, cancelled ones too; 0: none */
   uint32_t queue_max;       /* calls that may wait at that limit; further ones are shed */
   int64_t grace_ns;         /* time for running calls after a close; 0: 5 s */
+  uint8_t tells_address;    /* for the gRPC adapters: see the rule `grpc_peers` in the defaults */
 } aspen_serve_options_t;
 ASPEN_API void aspen_serve_options_init(aspen_serve_options_t* options, size_t struct_size);
 

@@ -7406,6 +7406,7 @@ Napi::Value rpc_serve(Info info) {
   const auto c_concurrency_max = in.number<uint32_t>("concurrencyMax");
   const auto c_queue_max = in.number<uint32_t>("queueMax");
   const auto c_grace_ns = in.number<int64_t>("graceNs");
+  const auto c_tells_address = in.flag("tellsAddress");
   if (!in.valid()) return in.throw_error();
   aspen_serve_options_t options;
   aspen_serve_options_init(&options, sizeof options);
@@ -7413,6 +7414,7 @@ Napi::Value rpc_serve(Info info) {
   options.concurrency_max = c_concurrency_max;
   options.queue_max = c_queue_max;
   options.grace_ns = c_grace_ns;
+  options.tells_address = c_tells_address;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_rpc_serve(node, c_name, c_methods.data(), c_methods.size(), &options, queue, tag, op);
   };

@@ -3055,7 +3055,7 @@ def ticket_own_id(
     uses no network. Result: Op.reply."""
 
 def rpc_serve(
-    node: Node, name: str, methods: list[str], concurrency_max: int, queue_max: int, grace_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, methods: list[str], concurrency_max: int, queue_max: int, grace_ns: int, tells_address: bool, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Makes this node a provider of the service `name`. Result: take_service."""
 

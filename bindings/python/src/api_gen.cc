@@ -5839,12 +5839,14 @@ Op ticket_own_id(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
 }
 
 Op rpc_serve(Node& node, const py::str& name, const std::vector<py::str>& methods, uint32_t concurrency_max,
-             uint32_t queue_max, int64_t grace_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+             uint32_t queue_max, int64_t grace_ns, bool tells_address, int64_t timeout_ns, Queue* queue,
+             uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_methods = c_text_list("methods", methods);
   const auto c_concurrency_max = concurrency_max;
   const auto c_queue_max = queue_max;
   const auto c_grace_ns = grace_ns;
+  const auto c_tells_address = static_cast<uint8_t>(tells_address);
   const auto c_timeout_ns = timeout_ns;
   aspen_serve_options_t options;
   aspen_serve_options_init(&options, sizeof options);
@@ -5852,6 +5854,7 @@ Op rpc_serve(Node& node, const py::str& name, const std::vector<py::str>& method
   options.concurrency_max = c_concurrency_max;
   options.queue_max = c_queue_max;
   options.grace_ns = c_grace_ns;
+  options.tells_address = c_tells_address;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_rpc_serve(node.handle(), c_name, c_methods.data(), c_methods.size(), &options,
                                          queue_of({queue, tag}), tag, &op);

@@ -4698,6 +4698,7 @@ struct ServeOptions {
   uint32_t concurrency_max{};  // limit of unanswered requests, cancelled ones too; 0: none
   uint32_t queue_max{};        // calls that may wait at that limit; further ones are shed
   Duration grace{};            // time for running calls after a close; 0: 5 s
+  bool tells_address{};        // for the gRPC adapters: see the rule `grpc_peers` in the defaults
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<ServeOptions> = true;
@@ -4710,6 +4711,7 @@ inline aspen_serve_options_t serve_options(Arguments&, const ServeOptions& optio
   c.concurrency_max = options.concurrency_max;
   c.queue_max = options.queue_max;
   c.grace_ns = options.grace.count();
+  c.tells_address = options.tells_address;
   return c;
 }
 }  // namespace detail

@@ -37,7 +37,8 @@ struct Scoped {
 
 // Until that part of module::kScopeWorkArea is empty, for module::kInnerTime at most.
 rt::Task<Result<>> await_work(rt::Cx& cx, module::SystemStore& store, module::Span rows);
-// Shuts down the children of those supervisors among them that have jobs, whose compensations may need the rest.
+// Shuts down the children of those supervisors among them that have jobs, whose compensations may need the
+// rest.
 rt::Task<void> end_supervised_jobs(rt::Cx& cx, Services& services, std::vector<Scoped> owned);
 // Shuts it down and deletes it, unless its name has passed to another.
 rt::Task<Result<>> end_scoped(rt::Cx& cx, Services& services, Scoped owned);

@@ -24,8 +24,8 @@ rt::Task<Result<>> cancel_revoked_of(rt::Cx& cx, Jobs& jobs, const module::Autho
     if (!got.record) continue;
     ASPEN_CO_TRY(const auto job, codec::decode<board::JobRow>(got.record->value, "job row"));
     if (job.ended() || board::asks_for_rights(job.policy)) continue;
-    ASPEN_CO_CHECK(
-        co_await jobs.stop_job(cx, board::JobRef{kind, job.id}.to_string(), std::string(board::kRevokedCause)));
+    ASPEN_CO_CHECK(co_await jobs.stop_job(cx, board::JobRef{kind, job.id}.to_string(),
+                                          std::string(board::kRevokedCause)));
   }
   co_return Result<>();
 }

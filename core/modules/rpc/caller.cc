@@ -250,10 +250,7 @@ Result<> Caller::answer(OutgoingCall& call, const Frame& frame) {
   if (const auto* reply = std::get_if<frame::Reply>(&frame); reply != nullptr && call.shape == Shape::unary) {
     end(call, reply->body.take());
   } else if (const auto* part = std::get_if<frame::Part>(&frame); part != nullptr && call.accepted) {
-    ASPEN_CHECK(call.parts.push(part->body));
-    call.begun = true;
-    note_answer(call);
-    io_.changed(call);
+    ASPEN_CHECK(receive_part(call, part->body));
   } else if (const auto* metadata = std::get_if<frame::Metadata>(&frame)) {
     ASPEN_CHECK(receive_metadata(call, *metadata));
     io_.changed(call);

@@ -140,6 +140,9 @@ class Caller {
     sibling_ = std::exchange(other.sibling_, this);
   }
 
+  // Of the unread parts of all its streams.
+  size_t unread_bytes_max = SIZE_MAX;
+
   void start(OutgoingCall& call);
   void looked_up(OutgoingCall& call);
   // Ends the call with the code of `why`, unless it has ended, and cancels it at its provider.
@@ -204,6 +207,7 @@ class Caller {
   Link::Throttle* throttle_for(Link& link, const OutgoingCall& call);
   // False when the send buffer is full.
   bool flush_parts(OutgoingCall& call);
+  Result<> receive_part(OutgoingCall& call, const BodyView& part);
   Result<> answer(OutgoingCall& call, const Frame& frame);
   Error failure_of(OutgoingCall& call, const frame::Failed& failed);
   // What a call that was sent is waiting for.
@@ -218,6 +222,7 @@ class Caller {
   std::map<NodeId, Link> links_;
   std::shared_ptr<Choices> choices_ = std::make_shared<Choices>();
   const Caller* sibling_ = this;  // a ring
+  std::shared_ptr<size_t> unread_bytes_ = std::make_shared<size_t>();
   Calls parked_;
   uint64_t last_id_ = 0;
   uint64_t started_ = 0;

@@ -7,9 +7,31 @@
 
 namespace aspen::rpc {
 
+// A stream that is being read goes on.
+Result<> Caller::receive_part(OutgoingCall& call, const BodyView& part) {
+  if (call.parts.empty()) {
+    call.parts.count_in(unread_bytes_);
+  } else if (*unread_bytes_ + part_cost(part.data) > unread_bytes_max &&
+             !ASPEN_MUTANT("rpc-unread-is-unbounded")) {
+    io_.send(call.link_->node, frame::Cancel{call.id_});
+    end(call,
+        std::unexpected(Error(
+            Code::OVERLOADED, Applied::MAYBE,
+            fmt::format("the stream of {}.{} was cancelled, because this node has not read {} bytes of its "
+                        "streams; read or close them",
+                        call.target.service, call.target.method, *unread_bytes_))));
+    return {};
+  }
+  ASPEN_CHECK(call.parts.push(part));
+  call.begun = true;
+  note_answer(call);
+  io_.changed(call);
+  return {};
+}
+
 std::vector<Body> Caller::take_parts(OutgoingCall& call) {
   std::vector<Body> parts = call.parts.take();
-  if (const size_t credit = call.parts.take_credit(); credit > 0 && call.id_ != 0) {
+  if (const size_t credit = call.parts.take_credit(kSmallWindowBytes); credit > 0 && call.id_ != 0) {
     io_.send(call.link_->node, frame::Credit{call.id_, credit});
   }
   return parts;

@@ -95,6 +95,20 @@ class RpcCaller : public testing::Test, public Caller::Io {
   std::deque<OutgoingCall> calls_;
 };
 
+TEST_F(RpcCaller, UnreadStreamsShareOneLimitThatSparesThoseBeingRead) {
+  provide("a");
+  caller_.unread_bytes_max = 3 * kPartOverheadBytes;
+  OutgoingCall& unread = start(1, Shape::stream);
+  OutgoingCall& read = start(1, Shape::stream);
+  for (const uint64_t call : {1, 2}) ASSERT_TRUE(caller_.receive(id('a'), frame::Accepted{call}));
+  for (const uint64_t call : {1, 1, 1, 2, 1}) ASSERT_TRUE(caller_.receive(id('a'), frame::Part{call, {}}));
+  EXPECT_EQ(expire(unread).code, Code::OVERLOADED);
+  EXPECT_EQ(caller_.take_parts(unread).size(), 3U);
+  ASSERT_TRUE(caller_.receive(id('a'), frame::Part{2, {}}));
+  EXPECT_EQ(caller_.take_parts(read).size(), 2U);
+  EXPECT_FALSE(read.outcome);
+}
+
 TEST_F(RpcCaller, ANewProviderJoinsTheRotationAtOnce) {
   provide("ab");
   start(4);

@@ -32,6 +32,8 @@ Client::Client(const module::Context& context, mesh::Mesh& mesh, ReleaseRules ru
       streaming_(context, mesh, directory_, rules.waits_in_silence) {
   large_.caller().share_choices_with(unary_.caller());
   streaming_.caller().share_choices_with(unary_.caller());
+  if (std::string_view(rules.defaults.value(defaults::kUnreadStreams)) == "fail")
+    streaming_.caller().unread_bytes_max = kNodePartBytesMax;
 }
 
 Caller& Client::caller_for(const OutgoingCall& call) {

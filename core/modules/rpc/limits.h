@@ -21,6 +21,8 @@ inline constexpr size_t kMessageBeforeStackBytesMax = 1024;  // the stack gets t
 
 // Queued and running calls of one service on one node. Further calls are refused, and their callers retry.
 inline constexpr size_t kServiceCallsMax = 4096;
+inline constexpr size_t kServiceStreamsMax =
+    40'960;  // beside those; one ticket's share is over kOpenStreamsMax
 inline constexpr size_t kServiceBytesMax = 64u << 20;
 inline constexpr size_t kRequestBatchMax = 64;
 // A caller is told that its call is queued after one to two such periods.
@@ -32,6 +34,11 @@ inline constexpr size_t kWindowBytes = 1u << 20;          // from here on send()
 inline constexpr size_t kWindowBytesMax = 11u << 20;      // on a fast, long path; leaves room for a part
 inline constexpr size_t kUnreadBytesMax = 16u << 20;      // for a sender that does not wait for send()
 inline constexpr size_t kServicePartBytesMax = 1u << 30;  // unread request parts of one service
+// Once a caller has not read kCallerUnreadBytes of a provider's parts, each of its streams gets a small
+// window.
+inline constexpr size_t kCallerUnreadBytes = 64U << 20;
+inline constexpr size_t kSmallWindowBytes = 64U << 10;
+inline constexpr size_t kNodePartBytesMax = 1U << 30;  // unread reply parts of one node
 
 inline constexpr size_t kCallKeyBytesMax = 1024;  // a sticky key or an idempotency key
 inline constexpr size_t kAttemptsMax = 100;

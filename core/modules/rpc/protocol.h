@@ -16,6 +16,8 @@ inline constexpr uint32_t kQueuedVersion = 2;
 inline constexpr uint32_t kHeadVersion = 3;
 // The one that added Metadata, and Shed for a streamed reply that was accepted.
 inline constexpr uint32_t kMetadataVersion = 4;
+// The one whose callers return credit early enough for kSmallWindowBytes.
+inline constexpr uint32_t kSmallWindowVersion = 5;
 
 struct BodyView {
   BytesView data;

@@ -45,7 +45,7 @@ void Provider::close_service(uint64_t service, DurationNs grace) {
   ASPEN_TEST_ASSERT(closing.waiting == 0);
   closing.closed = true;
   names_.erase(closing.name);
-  if (closing.calls.total() == 0) services_.erase(found);
+  if (closing.open_calls() == 0) services_.erase(found);
   io_.requests_ready(service);
 }
 
@@ -195,6 +195,7 @@ Result<> Provider::receive(uint64_t session, const Frame& frame) {
     if (call == nullptr) return {};
     if (credit->bytes > call->unread) return aspen::fail(Code::PROTOCOL, "credit for unsent parts");
     call->unread -= credit->bytes;
+    from.unread -= credit->bytes;
   } else if (std::holds_alternative<frame::Finished>(frame)) {
     if (call != nullptr) call->request_complete = true;
   } else if (!std::holds_alternative<frame::Pong>(frame)) {
@@ -231,12 +232,14 @@ Result<std::pair<uint64_t, size_t*>> Provider::service_for(const frame::Call& fr
   // The number of calls bounds the small ones.
   const bool large =
       frame.body.data.size() + module::header_bytes(frame.headers) > limits::kSmallMessageBytes;
-  if (service.calls.total() >= kServiceCallsMax ||
+  const ShareCounts& places = service.places(frame.shape);
+  const size_t places_max = &places == &service.streams ? kServiceStreamsMax : kServiceCallsMax;
+  if (places.total() >= places_max ||
       (large && service.bytes.total() + frame.body.data.size() > kServiceBytesMax)) {
     return aspen::fail(Code::OVERLOADED, "{} calls of {} bytes are unanswered; at most {} calls and {} bytes",
-                       service.calls.total(), service.bytes.total(), kServiceCallsMax, kServiceBytesMax);
+                       places.total(), service.bytes.total(), places_max, kServiceBytesMax);
   }
-  ASPEN_CHECK(check_share(share, service.calls.use(share, kServiceCallsMax), "unanswered calls"));
+  ASPEN_CHECK(check_share(share, places.use(share, places_max), "unanswered calls"));
   if (large)
     ASPEN_CHECK(
         check_share(share, service.bytes.use(share, kServiceBytesMax - kBodyBytesMax), "request bytes"));
@@ -283,6 +286,11 @@ void Provider::admit(uint64_t session_id, Session& session, const frame::Call& f
                   .headers = frame.headers,
                   .idempotency_key = std::string(frame.idempotency_key)};
   drop_malformed_trace(call.request.headers);
+  if (service.options.tells_address) {
+    std::erase_if(call.request.headers, [](const module::Header& one) { return one.name == kAddressHeader; });
+    if (std::string address = io_.caller_address(session_id); !address.empty())
+      call.request.headers.push_back({kAddressHeader, std::move(address)});
+  }
   if (frame.shape == Shape::unary && !frame.idempotency_key.empty()) {
     call.fingerprint = ReplyCache::fingerprint(session.caller, frame);
   }
@@ -293,7 +301,7 @@ void Provider::admit(uint64_t session_id, Session& session, const frame::Call& f
   call.in_session = session.calls.emplace_hint(session.calls.end(), frame.id, &call);
   service.queued.push_back(call);
   ++service.waiting;
-  service.calls.add(session.membership.share);
+  service.places(call.shape).add(session.membership.share);
   service.bytes.add(session.membership.share, call.request_bytes);
   io_.requests_ready(call.service);
 }
@@ -382,7 +390,7 @@ void Provider::forget(Call& call) {
   const uint64_t id = call.id;
   const Share share = share_of(call);
   Service& service = services_.at(call.service);
-  service.calls.remove(share);
+  service.places(call.shape).remove(share);
   service.bytes.remove(share, call.request_bytes);
   if (!call.parts.empty()) service.part_bytes.remove(share, call.parts.cost());
   if (!call.running) --service.waiting;
@@ -391,12 +399,13 @@ void Provider::forget(Call& call) {
     if (!service.queued.empty()) io_.requests_ready(call.service);
   }
   if (service.closed) {
-    if (service.calls.total() == 0) services_.erase(call.service);
+    if (service.open_calls() == 0) services_.erase(call.service);
     io_.requests_ready(call.service);
   }
   if (call.shape != Shape::unary) io_.unblocked(id);
   Session& session = sessions_.at(call.session);
   session.calls.erase(call.in_session);
+  session.unread -= call.unread;
   session.expected_bytes -= call.expected_bytes;
   expected_bytes_ -= call.expected_bytes;
   if (!session.deferred.empty()) {
@@ -417,7 +426,7 @@ void Provider::report(module::Counters& counters) const {
   served_.report(counters, "served_total", "service");
   failed_.report(counters, "failed_total", "service");
   for (const auto& [id, service] : services_) {
-    counters[module::series("active", "service", service.name)] += service.calls.total();
+    counters[module::series("active", "service", service.name)] += service.open_calls();
   }
 }
 

@@ -6,6 +6,7 @@
 // safety: none.
 #pragma once
 
+#include "core/base/mutant.h"
 #include "core/module/activity.h"
 #include "core/module/batch_pace.h"
 #include "core/module/series.h"
@@ -34,7 +35,8 @@ class Provider {
     virtual bool short_of_buffers(uint64_t /*session*/) { return false; }  // as net::Connection
     // Bytes that wait for space in the session's send buffer.
     virtual size_t backlog(uint64_t session) = 0;
-    virtual size_t window_bytes(uint64_t /*session*/) { return 0; }  // as net::Connection
+    virtual size_t window_bytes(uint64_t /*session*/) { return 0; }          // as net::Connection
+    virtual std::string caller_address(uint64_t /*session*/) { return {}; }  // for kAddressHeader
     // take() has something to return, or a call of a closed service has ended.
     virtual void requests_ready(uint64_t service) = 0;
     // The streaming call has credit again, has received parts or has ended.
@@ -143,12 +145,17 @@ class Provider {
     size_t waiting = 0;                            // calls that are not running
     std::set<uint64_t> busy;       // with a concurrency limit: taken and not answered, even if cancelled
     std::vector<Request> cancels;  // at most one for each call that was running after the last take()
-    ShareCounts calls = {};
+    ShareCounts calls = {};        // the unary ones
+    ShareCounts streams = {};
     ShareCounts bytes = {};
     ShareCounts part_bytes = {};
     uint64_t* served = nullptr;
     uint64_t* failed = nullptr;
 
+    size_t open_calls() const { return calls.total() + streams.total(); }
+    ShareCounts& places(Shape shape) {
+      return shape == Shape::unary || ASPEN_MUTANT("rpc-streams-take-places") ? calls : streams;
+    }
     bool saturated() const { return options.concurrency_max > 0 && busy.size() >= options.concurrency_max; }
   };
   struct Session {
@@ -159,6 +166,7 @@ class Provider {
     CallsByWireId calls;
     std::set<uint64_t> deferred = {};  // calls that wait until there is space for their replies
     size_t expected_bytes = 0;
+    size_t unread = 0;  // of its calls
   };
 
   // The service, and Call::reply_bytes.

@@ -161,6 +161,7 @@ Result<> Provider::send(uint64_t service, uint64_t call, const BodyView& body) {
   Result<> valid = check_part(*running, body);
   if (valid) {
     running->unread += part_cost(body.data);
+    sessions_.at(running->session).unread += part_cost(body.data);
     running->has_parts = true;
     io_.send(running->session, frame::Part{running->wire_id, body});
   } else {
@@ -190,8 +191,11 @@ void Provider::fail(uint64_t service, uint64_t call, const Error& error) {
 Result<bool> Provider::has_credit(uint64_t service, uint64_t call) {
   const Call* running = find_running(service, call);
   if (running == nullptr) return call_has_ended();
-  return running->unread <
-         call_window(io_.window_bytes(running->session), sessions_.at(running->session).calls.size());
+  const Session& session = sessions_.at(running->session);
+  if (session.unread >= kCallerUnreadBytes && session.version >= kSmallWindowVersion &&
+      !ASPEN_MUTANT("rpc-windows-add-up"))
+    return running->unread < kSmallWindowBytes;
+  return running->unread < call_window(io_.window_bytes(running->session), session.calls.size());
 }
 
 Result<std::optional<std::vector<Body>>> Provider::take_parts(uint64_t service, uint64_t call) {
@@ -201,7 +205,7 @@ Result<std::optional<std::vector<Body>>> Provider::take_parts(uint64_t service, 
   if (running->parts.empty()) return std::vector<Body>();
   services_.at(service).part_bytes.remove(share_of(*running), running->parts.cost());
   std::vector<Body> parts = running->parts.take();
-  if (const size_t credit = running->parts.take_credit(); credit > 0) {
+  if (const size_t credit = running->parts.take_credit(kWindowBytes); credit > 0) {
     io_.send(running->session, frame::Credit{running->wire_id, credit});
   }
   return parts;

@@ -79,6 +79,29 @@ TEST_F(RpcProvider, AStuckServiceIsBoundedAndAffectsNoOther) {
   EXPECT_THAT(sent_, ElementsAre("4097 refused", "4114 refused"));
 }
 
+TEST_F(RpcProvider, OneTicketsIdleStreamsLeaveThePlacesOfUnaryCalls) {
+  session_ = *provider_.open_session({}, {.roles = crypto::kRoleClient, .scope = "app/", .share = 2});
+  for (size_t i = 0; i < kOpenStreamsMax && sent_.empty(); ++i) queue({.shape = Shape::stream});
+  for (size_t i = 0; i < kServiceCallsMax / 3; ++i) queue();
+  EXPECT_TRUE(sent_.empty());
+}
+
+TEST_F(RpcProvider, ACallersUnreadStreamsShareOneBudgetAndGoOnWhenRead) {
+  constexpr size_t kStreams = 500;
+  session_ = *provider_.open_session({}, {crypto::kRoleClient, "app/"}, kSmallWindowVersion);
+  const Bytes part(15 * kPartOverheadBytes, 'x');
+  size_t unread = 0;
+  uint64_t call = 0;
+  for (size_t i = 0; i < kStreams; ++i) {
+    for (call = run({.shape = Shape::stream}); *provider_.has_credit(service_, call);
+         unread += part_cost(part))
+      ASSERT_TRUE(provider_.send(service_, call, {part}));
+  }
+  EXPECT_LE(unread, kCallerUnreadBytes + (kStreams * kSmallWindowBytes));
+  ASSERT_TRUE(provider_.receive(session_, frame::Credit{last_id_, kSmallWindowBytes / 4}));
+  EXPECT_TRUE(*provider_.has_credit(service_, call));
+}
+
 TEST_F(RpcProvider, ClosingRefusesQueuedCallsAndLetsRunningOnesEnd) {
   const uint64_t first = run();
   run();

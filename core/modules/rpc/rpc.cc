@@ -16,9 +16,9 @@ class RpcModule final : public Rpc, public module::Inspected {
   }
 
   std::vector<net::Subprotocol> subprotocols() override {
-    return {{.id = module::kRpc, .version_max = kMetadataVersion, .on_stream = [this](net::Stream& stream) {
-               server_.accept(stream);
-             }}};
+    return {{.id = module::kRpc,
+             .version_max = kSmallWindowVersion,
+             .on_stream = [this](net::Stream& stream) { server_.accept(stream); }}};
   }
   rt::Task<Result<>> stop(rt::Cx& cx) override {
     client_.stop();

@@ -102,6 +102,23 @@ class RpcNodes : public node::ClusterTest {
   static size_t pending(TestNode& host) { return host.status()["modules"]["rpc"]["requests_pending"]; }
 };
 
+TEST_F(RpcNodes, ADrainDeliversTheLastReplies) {
+  TestNode provider = open(options(Mode::found, "provider"));
+  ticket_ = *provider.ticket();
+  TestNode caller = client();
+  TestService service(provider, "s");
+  Pending pending = call(caller, "s.echo");
+  const uint64_t call = service.take().at(0).call;
+  ASSERT_TRUE(provider.with<Rpc>([&](Rpc& rpc, rt::Cx& cx) {
+    rpc.reply(service.id, call, Bytes(kBodyBytesMax, 'x'), Encoding::raw);
+    return rpc.drain_service(cx, service.id);
+  }));
+  const auto waiting = [](Rpc& rpc, rt::Cx& /*cx*/) -> rt::Task<Result<uint64_t>> {
+    co_return rpc.status().at("calls_pending");
+  };
+  EXPECT_EQ((caller.with<Rpc, uint64_t>(waiting)), 0U);
+}
+
 TEST_F(RpcNodes, AnEmbeddedNodeCallsItself) {
   TestNode node = open(options(Mode::embedded, "e"));
   const Body body{R"({"n": 1})", Encoding::json};

@@ -78,6 +78,12 @@ void Server::fail_call(uint64_t service, uint64_t call, const Error& error) {
   provider_.fail(service, call, error);
 }
 
+std::string Server::caller_address(uint64_t session) {
+  if (std::string_view(rules_.defaults.value(defaults::kGrpcPeers)) != "address") return {};
+  std::string address = sessions_.at(session).connection().remote_address();
+  return address.empty() ? "0.0.0.0:0" : std::move(address);
+}
+
 void Server::requests_ready(uint64_t service) {
   const auto open = services_.find(service);
   (open != services_.end() ? open->second.ready : draining_).notify_all();
@@ -112,6 +118,8 @@ rt::Task<Result<>> Server::drain_service(rt::Cx& cx, uint64_t service, DurationN
   if (extended && now() > default_end + kSecond)
     warn_of_conflict(rules_.defaults, defaults::kDrainGrace,
                      "the timeout of a drain lengthens its grace period");
+  // The program may exit next.
+  if (!ASPEN_MUTANT("rpc-drain-leaves-replies")) std::ignore = co_await deliver_replies(cx, false);
   co_return Result<>();
 }
 
@@ -145,15 +153,31 @@ rt::Task<Result<>> Server::stop(rt::Cx& cx) {
   while (!services_.empty()) close_service(services_.begin()->first);
   provider_.shut_down();
   // Closing the connection drops undelivered frames. A caller closes its stream once it has read them all.
+  co_return co_await deliver_replies(cx, true);
+}
+
+rt::Task<Result<>> Server::deliver_replies(rt::Cx& cx, bool until_gone) {
   while (true) {
     std::map<uint64_t, size_t> before;
     for (const auto& [id, session] : sessions_) before[id] = session.undelivered();
-    const Result<> waited =
-        co_await rt::timeout(cx, kGoodbyeTime, [this](rt::Cx& task) { return wait_for_callers(task); });
+    const Result<> waited = co_await rt::timeout(cx, kGoodbyeTime, [=, this](rt::Cx& task) {
+      return until_gone ? wait_for_callers(task) : wait_for_receipts(task);
+    });
     // The last replies can take long on a slow path.
     const auto advances = [&](const auto& entry) { return entry.second.undelivered() < before[entry.first]; };
     if (waited || cx.cancelled() || std::ranges::none_of(sessions_, advances)) co_return waited;
   }
+}
+
+// A stream does not signal acknowledgements.
+rt::Task<Result<>> Server::wait_for_receipts(rt::Cx& cx) {
+  std::set<uint64_t> behind;
+  for (const auto& [id, session] : sessions_) behind.insert(id);
+  const auto has_all = [this](uint64_t id) {
+    return !sessions_.contains(id) || sessions_.at(id).undelivered() == 0;
+  };
+  while (std::erase_if(behind, has_all), !behind.empty()) ASPEN_CO_CHECK(co_await cx.sleep(kMillisecond));
+  co_return Result<>();
 }
 
 rt::Task<Result<>> Server::wait_for_callers(rt::Cx& cx) {

@@ -40,7 +40,11 @@ class Server final : private Provider::Io {
   };
 
   rt::Task<Result<>> wait_for_credit(rt::Cx& cx, uint64_t service, uint64_t call);
+  // While callers go on receiving, until all have what was sent, or with `until_gone` have closed their
+  // streams.
+  rt::Task<Result<>> deliver_replies(rt::Cx& cx, bool until_gone);
   rt::Task<Result<>> wait_for_callers(rt::Cx& cx);
+  rt::Task<Result<>> wait_for_receipts(rt::Cx& cx);
 
   TimeNs now() const override { return context_.executor.now(); }
   void wake_at(TimeNs at) override { alarm_.request(at); }
@@ -56,6 +60,7 @@ class Server final : private Provider::Io {
   }
   size_t backlog(uint64_t session) override { return sessions_.at(session).backlog(); }
   size_t window_bytes(uint64_t session) override { return sessions_.at(session).connection().window_bytes(); }
+  std::string caller_address(uint64_t session) override;
   void requests_ready(uint64_t service) override;
   void unblocked(uint64_t call) override;
 

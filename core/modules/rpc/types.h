@@ -89,7 +89,10 @@ struct ServeOptions {
   uint32_t concurrency_max = 0;
   uint32_t queue_max = 0;
   DurationNs grace = 0;
+  bool tells_address = false;
 };
+
+inline constexpr const char* kAddressHeader = "aspen-caller-address";
 
 struct AllowedPrefix {
   Bytes prefix;

@@ -52,7 +52,8 @@ rt::Task<Result<>> Scopes::end(rt::Cx& cx, std::shared_ptr<Scope> scope) {
   if (scope->has_had_inner)
     ASPEN_CO_CHECK(co_await daemon::await_work(cx, *context_.store, module::work_below(scope->own.path)));
   ASPEN_CO_CHECK(co_await end_jobs(cx, *scope));
-  co_await daemon::end_supervised_jobs(cx, daemons_.services(), {scope->daemons.begin(), scope->daemons.end()});
+  co_await daemon::end_supervised_jobs(cx, daemons_.services(),
+                                       {scope->daemons.begin(), scope->daemons.end()});
   ASPEN_CO_CHECK(co_await end_daemons(cx, *scope));
   ASPEN_TEST_ASSERT(scope->jobs.empty() && scope->daemons.empty());
   std::ignore = co_await let_go(cx, *scope);

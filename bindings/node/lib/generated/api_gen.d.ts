@@ -3704,7 +3704,7 @@ export function ticketOwnId(
 
 /** Makes this node a provider of the service `name`. */
 export function rpcServe(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, methods: readonly string[], concurrencyMax: number, queueMax: number, graceNs: number,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, methods: readonly string[], concurrencyMax: number, queueMax: number, graceNs: number, tellsAddress: boolean,
 ): Promise<ServiceHandle>;
 
 /** Waits for requests. They may be answered in any order, from any thread. A closed service reports

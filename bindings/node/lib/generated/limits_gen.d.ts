@@ -99,7 +99,7 @@ export interface ModuleLimits {
   readonly rpcMethods: number;
   /** services that one node provides */
   readonly rpcServices: number;
-  /** queued and running calls per service and node */
+  /** queued and running unary calls per service and node */
   readonly rpcServiceCalls: number;
   /** size of a WebAssembly module */
   readonly wasmModuleBytes: number;

@@ -215,7 +215,7 @@ async function serve(owner, name, handlers, options) {
   const { concurrencyMax, queueMax = 0, graceMs, inheritDeadline, inheritLifetime, sendStacks, ...common } = known;
   const handle = await invoke(
     api.rpcServe, owner.handle, common, text(name, 'name'), methods, count(concurrencyMax, 'concurrencyMax') ?? 0,
-    queueMax === 0 ? 0 : count(queueMax, 'queueMax'), nanoseconds(graceMs, 'graceMs'),
+    queueMax === 0 ? 0 : count(queueMax, 'queueMax'), nanoseconds(graceMs, 'graceMs'), false,
   );
   const rules = new Rules(`service ${name}`, {}, releaseOf(options) ?? owner.release);
   const inherits = inheritLifetime ?? (inheritDeadline !== false && rules.inheritsLifetime);

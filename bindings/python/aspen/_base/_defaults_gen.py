@@ -61,6 +61,8 @@ class Defaults(NamedTuple):
     lost_waits: str
     closed_stream: str
     abandoned_streams: str
+    unread_streams: str
+    grpc_peers: str
     drain_grace: str
     bad_traceparent: str
     silent_calls: str
@@ -141,6 +143,8 @@ UNSTATED = Defaults(
     lost_waits="withdrawn",
     closed_stream="cancelled",
     abandoned_streams="release",
+    unread_streams="grow",
+    grpc_peers="id",
     drain_grace="timeout",
     bad_traceparent="drop",
     silent_calls="wait",
@@ -221,6 +225,8 @@ BY_RELEASE = {
         lost_waits="open",
         closed_stream="end",
         abandoned_streams="keep",
+        unread_streams="grow",
+        grpc_peers="id",
         drain_grace="fixed",
         bad_traceparent="refuse",
         silent_calls="fail",
@@ -300,6 +306,8 @@ BY_RELEASE = {
         lost_waits="open",
         closed_stream="end",
         abandoned_streams="keep",
+        unread_streams="grow",
+        grpc_peers="id",
         drain_grace="fixed",
         bad_traceparent="refuse",
         silent_calls="fail",
@@ -379,6 +387,8 @@ BY_RELEASE = {
         lost_waits="withdrawn",
         closed_stream="cancelled",
         abandoned_streams="release",
+        unread_streams="grow",
+        grpc_peers="id",
         drain_grace="timeout",
         bad_traceparent="drop",
         silent_calls="wait",
@@ -458,6 +468,8 @@ BY_RELEASE = {
         lost_waits="withdrawn",
         closed_stream="cancelled",
         abandoned_streams="release",
+        unread_streams="fail",
+        grpc_peers="address",
         drain_grace="timeout",
         bad_traceparent="drop",
         silent_calls="wait",
@@ -527,6 +539,8 @@ VALUES = {
     "lost_waits": ("open", "withdrawn"),
     "closed_stream": ("end", "cancelled"),
     "abandoned_streams": ("keep", "release"),
+    "unread_streams": ("grow", "fail"),
+    "grpc_peers": ("id", "address"),
     "drain_grace": ("fixed", "timeout"),
     "bad_traceparent": ("refuse", "drop"),
     "silent_calls": ("fail", "wait"),

@@ -37,7 +37,7 @@ from ._rpc_requests import RequestType
 
 Handlers = Mapping[str, Callable[[Any], object]]
 Methods = dict[str, tuple[Callable[[Any], object], RequestType]]
-Limits = tuple[int, int, int]  # concurrency, queue, grace period in nanoseconds
+Limits = tuple[int, int, int, bool]  # concurrency, queue, grace period in nanoseconds, `tells_address`
 
 METHOD_THREADS_MAX = 256  # per method, so that one that hangs cannot starve the others
 _PLAIN_REPLIES = frozenset((type(None), bool, int, float, str, bytes, list, dict))  # skip the slow isinstance checks
@@ -282,6 +282,7 @@ def to_limits(concurrency_max: int | None, queue_max: int, grace: Duration | Non
         to_count(concurrency_max, "concurrency_max"),
         to_count(queue_max, "queue_max", 0),
         to_nanoseconds(grace, "grace"),
+        False,
     )
 
 
