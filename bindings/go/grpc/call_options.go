@@ -19,9 +19,10 @@ import (
 // A plan is a call as its context and its options describe it.
 type plan struct {
 	format
-	target  string
-	options aspen.CallOptions
-	subtype string
+	service, target string
+	needsServing    bool
+	options         aspen.CallOptions
+	subtype         string
 
 	headers, trailers []*metadata.MD
 	peers             []*peer.Peer
@@ -30,15 +31,18 @@ type plan struct {
 }
 
 // prepare also fills p if it fails, so that finish can report the error.
-func (p *plan) prepare(ctx context.Context, client *ClientOptions, method string, options []grpc.CallOption) (err error) {
+func (p *plan) prepare(ctx context.Context, conn *ClientConn, method string, options []grpc.CallOption) (err error) {
+	client := &conn.options
 	service, name, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
-	p.target, p.address = service+"."+name, Addr(service)
+	p.address = Addr(service)
 	if client.Provider != "" {
 		p.address = Addr(client.Provider)
 	}
 	p.sendBytesMax, p.receiveBytesMax = messageBytesMax, messageBytesMax
 	p.options = aspen.CallOptions{
 		FailFast: true, Routing: client.Routing, Provider: client.Provider, Tags: client.Tags, Where: client.Where,
+		AttemptsMax: client.AttemptsMax, Backoff: client.Backoff,
+		BreakerFailures: client.BreakerFailures, BreakerCooldown: client.BreakerCooldown,
 	}
 	for _, option := range options {
 		if refusal := p.apply(option); err == nil {
@@ -50,6 +54,12 @@ func (p *plan) prepare(ctx context.Context, client *ClientOptions, method string
 	}
 	if service == "" || name == "" || strings.Contains(name, ".") {
 		return status.Errorf(codes.Unimplemented, "the method %q is malformed; write it like /package.Service/Method", method)
+	}
+	if conn.open.Err() != nil {
+		return status.Error(codes.Canceled, "the client connection is closed")
+	}
+	if err := conn.route(ctx, p, service, name); err != nil {
+		return err
 	}
 	if p.codec == nil {
 		if p.codec = codecNamed(p.subtype); p.codec == nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"aspen"
 
@@ -18,14 +19,22 @@ type ClientOptions struct {
 	StreamInterceptors []grpc.StreamClientInterceptor
 	CallOptions        []grpc.CallOption // come before those of each call
 
+	// Target names a service, as in "shop.Stock". Health checks and reflection then concern its servers, and a server that
+	// is not serving gets no new calls.
+	Target string
+
 	// These choose the server, as in aspen.CallOptions. By default each call goes to the next one that has the service.
 	Routing  aspen.Routing
 	Provider string
 	Tags     []string
 	Where    string
+
+	// These replace the retry policy of a service config, as in aspen.CallOptions.
+	AttemptsMax, BreakerFailures uint32
+	Backoff, BreakerCooldown     time.Duration
 }
 
-// A ClientConn carries the calls of generated clients. It holds nothing, so close the node instead.
+// A ClientConn carries the calls of generated clients.
 //
 // A call fails with InvalidArgument if it has an option that cannot be honoured: grpc.PerRPCCredentials,
 // grpc.CallAuthority, or a size limit above 4 MiB. Compression is ignored.
@@ -34,6 +43,9 @@ type ClientConn struct {
 	options ClientOptions
 	invoker grpc.UnaryInvoker
 	opener  grpc.Streamer
+	called  sync.Map        // the names of services
+	open    context.Context // ends at Close
+	close   context.CancelFunc
 }
 
 var _ grpc.ClientConnInterface = (*ClientConn)(nil)
@@ -51,7 +63,8 @@ var placeholder = sync.OnceValue(func() *grpc.ClientConn {
 // NewClient takes the place of grpc.NewClient.
 func NewClient(node *aspen.Node, options ClientOptions) *ClientConn {
 	c := &ClientConn{node: node, options: options}
-	c.invoker, c.opener = c.invoke, c.open
+	c.invoker, c.opener = c.invoke, c.openStream
+	c.open, c.close = context.WithCancel(context.Background())
 	for _, intercept := range slices.Backward(options.UnaryInterceptors) {
 		next := c.invoker
 		c.invoker = func(ctx context.Context, method string, request, reply any, _ *grpc.ClientConn, o ...grpc.CallOption) error {
@@ -66,6 +79,12 @@ func NewClient(node *aspen.Node, options ClientOptions) *ClientConn {
 		}
 	}
 	return c
+}
+
+// Close cancels the open streams, and refuses later calls. Running unary calls go on, and the node stays open.
+func (c *ClientConn) Close() error {
+	c.close()
+	return nil
 }
 
 // Invoke makes a unary call.
@@ -89,7 +108,7 @@ func (c *ClientConn) withDefaults(options []grpc.CallOption) []grpc.CallOption {
 func (c *ClientConn) invoke(ctx context.Context, method string, request, reply any, _ *grpc.ClientConn,
 	options ...grpc.CallOption) error {
 	var p plan
-	err := p.prepare(ctx, &c.options, method, options)
+	err := p.prepare(ctx, c, method, options)
 	if err == nil {
 		err = c.exchange(ctx, &p, request, reply)
 	}
@@ -106,6 +125,9 @@ func (c *ClientConn) exchange(ctx context.Context, p *plan, request, reply any) 
 	}
 	if len(p.headers)+len(p.trailers) > 0 {
 		p.options.Metadata = &aspen.ReplyMetadata{}
+	}
+	if p.needsServing {
+		p.options = onlyIfServing(p.options)
 	}
 	if err := c.node.CallWith(withoutDefaultTimeout(ctx), p.target, data, &data, p.options); err != nil {
 		return toStatusError(err)

@@ -18,10 +18,11 @@ import (
 // A clientStream is the caller's end of a streaming call. One goroutine may send while another receives.
 type clientStream struct {
 	plan
-	node   *aspen.Node
-	shape  *grpc.StreamDesc
-	ctx    context.Context // ends with the call, and ends it
-	cancel context.CancelFunc
+	node     *aspen.Node
+	shape    *grpc.StreamDesc
+	provider string          // a server that was serving
+	ctx      context.Context // ends with the call, and ends it
+	cancel   context.CancelFunc
 
 	// A call with one request starts when that is sent. The fields below are set before started is closed.
 	started chan struct{}
@@ -39,15 +40,23 @@ type clientStream struct {
 	final   aspen.ReplyMetadata
 }
 
-func (c *ClientConn) open(ctx context.Context, shape *grpc.StreamDesc, _ *grpc.ClientConn, method string,
+func (c *ClientConn) openStream(ctx context.Context, shape *grpc.StreamDesc, _ *grpc.ClientConn, method string,
 	options ...grpc.CallOption) (grpc.ClientStream, error) {
 	s := &clientStream{node: c.node, shape: shape, started: make(chan struct{}), ended: make(chan struct{})}
-	if err := s.prepare(ctx, &c.options, method, options); err != nil {
+	err := s.prepare(ctx, c, method, options)
+	if err == nil && s.needsServing { // as in gRPC, retrying interceptors learn here that there is no server
+		s.provider, err = c.findServing(ctx, &s.plan)
+	}
+	if err != nil {
 		return nil, s.finish(aspen.ReplyMetadata{}, err)
 	}
 	s.options.Metadata = &s.reply
 	s.ctx, s.cancel = context.WithCancel(peer.NewContext(ctx, &peer.Peer{Addr: s.address}))
-	context.AfterFunc(s.ctx, func() { _ = s.abort(toStatusError(s.ctx.Err())) })
+	forget := context.AfterFunc(c.open, s.cancel)
+	context.AfterFunc(s.ctx, func() {
+		forget()
+		_ = s.abort(toStatusError(s.ctx.Err()))
+	})
 	if shape.ClientStreams {
 		if err := s.start(nil); err != nil {
 			return nil, err
@@ -67,22 +76,37 @@ func (s *clientStream) start(request []byte) error {
 	return nil
 }
 
+// call names the server for a streamed request, which cannot be declined.
 func (s *clientStream) call(ctx context.Context, request []byte) error {
+	if s.needsServing && !s.shape.ClientStreams {
+		return s.callWith(ctx, request, onlyIfServing(s.options))
+	}
+	if s.provider != "" {
+		pinned := s.options
+		pinned.Provider, pinned.FailFast = s.provider, true
+		if err := s.callWith(ctx, request, pinned); !errors.Is(err, aspen.ErrUnavailable) { // unless it has just stopped
+			return err
+		}
+	}
+	return s.callWith(ctx, request, s.options)
+}
+
+func (s *clientStream) callWith(ctx context.Context, request []byte, options aspen.CallOptions) error {
 	switch {
 	case !s.shape.ClientStreams:
-		parts, err := s.node.CallStreamWith(ctx, s.target, request, s.options)
+		parts, err := s.node.CallStreamWith(ctx, s.target, request, options)
 		if err == nil {
 			s.next = parts.Next
 		}
 		return err
 	case s.shape.ServerStreams:
-		call, err := s.node.CallDuplex(ctx, s.target, s.options)
+		call, err := s.node.CallDuplex(ctx, s.target, options)
 		if err == nil {
 			s.send, s.endSend, s.next = call.Send, call.Finish, call.Next
 		}
 		return err
 	}
-	upload, err := s.node.CallClientStream(ctx, s.target, s.options)
+	upload, err := s.node.CallClientStream(ctx, s.target, options)
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,11 @@ import (
 	"google.golang.org/grpc/encoding"
 )
 
-const graceMax = time.Hour // aspen's limit
+// aspen's limits.
+const (
+	graceMax   = time.Hour
+	methodsMax = 256
+)
 
 // ServerOptions take the place of grpc.ServerOption, whose values only package grpc can read.
 type ServerOptions struct {
@@ -36,7 +40,8 @@ type Server struct {
 	node    *aspen.Node
 	options ServerOptions
 	unary   grpc.UnaryServerInterceptor // nil without any
-	warned  sync.Map                    // the methods and faults that have been logged
+	health  ownHealth
+	warned  sync.Map // the methods and faults that have been logged
 
 	mu       sync.Mutex
 	methods  map[string]aspen.Methods // by service
@@ -95,6 +100,9 @@ func (s *Server) RegisterService(service *grpc.ServiceDesc, handlers any) {
 	for _, method := range service.Methods {
 		methods[method.MethodName] = s.unaryHandler("/"+name+"/"+method.MethodName, method, handlers)
 		info.Methods = append(info.Methods, grpc.MethodInfo{Name: method.MethodName})
+		if name == healthService && method.MethodName == "Check" {
+			s.health.check, s.health.handlers = method.Handler, handlers
+		}
 	}
 	for _, method := range service.Streams {
 		methods[method.StreamName] = s.streamHandler("/"+name+"/"+method.StreamName, method, handlers)
@@ -123,18 +131,45 @@ func (s *Server) Start(ctx context.Context) error {
 	if err != nil || s.started {
 		return err
 	}
-	options := aspen.ServeOptions{ConcurrencyMax: s.options.ConcurrencyMax, QueueMax: s.options.QueueMax}
+	options := aspen.ServeOptions{ConcurrencyMax: s.options.ConcurrencyMax, QueueMax: s.options.QueueMax, TellsAddress: true}
 	var services []*aspen.Service
-	for name, methods := range s.methods {
-		service, err := s.node.ServeWith(ctx, name, methods, options)
-		if err != nil {
-			drain(context.Background(), services, 0)
-			return err
+	for _, standard := range []bool{false, true} { // so that the mesh never shows the standard services without the others
+		for name := range s.methods {
+			if isStandard(name) != standard {
+				continue
+			}
+			service, err := s.node.ServeWith(ctx, name, s.announced(name), options)
+			if standard && len(services) > 0 && errors.Is(err, aspen.ErrPermissionDenied) {
+				continue // a client with a target reaches it all the same
+			}
+			if err != nil {
+				drain(context.Background(), services, 0)
+				return err
+			}
+			services = append(services, service)
 		}
-		services = append(services, service)
 	}
 	s.services, s.started = services, true
 	return nil
+}
+
+// announced adds what a client with a target calls to the methods of a service.
+func (s *Server) announced(service string) aspen.Methods {
+	all := maps.Clone(s.methods[service])
+	all[readyMethod] = aspen.Unary(func(ctx context.Context, _ []byte) ([]byte, error) {
+		return []byte(s.node.ID()), s.health.require(ctx, service)
+	})
+	for name, methods := range s.methods {
+		for method, handler := range methods {
+			if isStandard(name) {
+				all[aliasOf(name, method)] = handler
+			}
+		}
+	}
+	if isStandard(service) || len(all) > methodsMax {
+		return s.methods[service]
+	}
+	return all
 }
 
 // Serve is Start, and then waits. It returns nil once Stop or GracefulStop has finished, and an error if the node closes
@@ -183,7 +218,8 @@ func (s *Server) stop(ctx context.Context, grace time.Duration) {
 
 func drain(ctx context.Context, services []*aspen.Service, grace time.Duration) {
 	var drains sync.WaitGroup
-	for _, service := range services {
+	for _, service := range slices.Backward(services) {
+		service.Close()                                           // in this order
 		drains.Go(func() { _ = service.DrainWithin(ctx, grace) }) // fails only at Stop, or if the node has closed
 	}
 	drains.Wait()

@@ -5,6 +5,8 @@ import (
 	"context"
 	"io"
 	"log"
+	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -88,7 +90,10 @@ func (s *Server) streamHandler(path string, method grpc.StreamDesc, handlers any
 func (s *Server) run(ctx context.Context, path string, handle func(*serverCall) error) error {
 	s.handlers.RLock()
 	defer s.handlers.RUnlock()
-	call := &serverCall{format: s.formatOf(ctx), server: s, method: path, peer: peer.Peer{Addr: Addr(aspen.Caller(ctx))}}
+	if err := s.health.require(ctx, path[1:strings.LastIndexByte(path, '/')]); err != nil {
+		return err
+	}
+	call := &serverCall{format: s.formatOf(ctx), server: s, method: path, peer: s.peerOf(ctx)}
 	md, err := toMetadata(aspen.CallHeaders(ctx))
 	call.ctx = grpc.NewContextWithServerTransportStream(peer.NewContext(metadata.NewIncomingContext(ctx, md), &call.peer), call)
 	if s.stopped.Err() != nil { // the call has ended before its goroutine got here
@@ -98,6 +103,15 @@ func (s *Server) run(ctx context.Context, path string, handle func(*serverCall) 
 		err = handle(call)
 	}
 	return call.conclude(err)
+}
+
+func (s *Server) peerOf(ctx context.Context) peer.Peer {
+	found := peer.Peer{Addr: Addr(aspen.Caller(ctx)), LocalAddr: Addr(s.node.ID())}
+	if text, told := aspen.CallHeaders(ctx)[callerAddress]; told {
+		address, _ := netip.ParseAddrPort(text) // the engine has written it
+		found.Addr = net.TCPAddrFromAddrPort(address)
+	}
+	return found
 }
 
 // formatOf takes an unknown codec for protobuf, as gRPC does.

@@ -46,8 +46,8 @@ var codeOf = map[aspen.Code]codes.Code{
 	aspen.ErrShutdown:         codes.Unavailable,
 }
 
-// An Addr is the address of a peer.Peer. On a server it is the caller's node id. A client is not told which node has
-// answered, so there it is ClientOptions.Provider, or else the name of the service.
+// An Addr is the address of a peer.Peer. On a server before the defaults of 0.5, it is the caller's node id.
+// A client is not told which node has answered, so there it is ClientOptions.Provider, or else the name of the service.
 type Addr string
 
 // Network is "aspen".
@@ -116,7 +116,9 @@ func fits(headers map[string]string) bool {
 func toMetadata(headers map[string]string) (md metadata.MD, err error) {
 	md = make(metadata.MD, len(headers))
 	for key, joined := range headers {
-		key = strings.ToLower(key)
+		if key = strings.ToLower(key); key == ifServing || key == callerAddress {
+			continue
+		}
 		for value := range strings.SplitSeq(joined, "\n") {
 			if strings.HasSuffix(key, "-bin") {
 				data, fault := base64.RawStdEncoding.DecodeString(strings.TrimRight(value, "="))

@@ -8,7 +8,7 @@ import { Stock } from './stock_pb.mjs';
 
 const { grpc } = parseArgs({ options: { grpc: { type: 'string' } } }).values;
 const node = grpc ? undefined : await aspen.connect();
-const stock = createClient(Stock, node ? createTransport(node) : createGrpcTransport({ baseUrl: `http://${grpc}` }));
+const stock = createClient(Stock, node ? createTransport(node, { target: Stock.typeName }) : createGrpcTransport({ baseUrl: `http://${grpc}` }));
 
 /** @type {<T>(...messages: T[]) => AsyncIterable<T>} */
 async function* streamOf(...messages) {

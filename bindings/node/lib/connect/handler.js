@@ -1,6 +1,7 @@
 // Runs a Connect method's implementation as an aspen handler.
 'use strict';
 
+const { create } = require('@bufbuild/protobuf');
 const { Code, ConnectError, createContextKey, createContextValues } = require('@connectrpc/connect');
 const { invokeUnaryImplementation, transformInvokeImplementation } = require('@connectrpc/connect/protocol');
 const { isStream } = require('../rpc/rpc.js');
@@ -169,4 +170,19 @@ function toHandler(spec, options) {
   return (request, call) => (streams && call.streamsReply ? replyInParts : reply)(request, new Exchange(call, wire.target, options));
 }
 
-module.exports = { callKey, toHandler };
+/**
+ * Runs a unary method on behalf of another call, without interceptors and without an effect on that call's reply.
+ * @type {(spec: MethodImplSpec) => (request: object, call: aspen.CallContext) => Promise<Message>}
+ */
+const toLocalCall = (spec) => async (request, call) => {
+  const wire = wireOf(spec.method, {});
+  const exchange = new Exchange(call, wire.target, {});
+  try {
+    const message = create(spec.method.input, request);
+    return await invokeUnaryImplementation(/** @type {any} */ (spec), exchange.start(spec, wire), message, []);
+  } finally {
+    exchange.end();
+  }
+};
+
+module.exports = { callKey, toHandler, toLocalCall };

@@ -5,6 +5,7 @@ const { Code, ConnectError, appendHeaders } = require('@connectrpc/connect');
 const { findTrailerError, setTrailerStatus } = require('@connectrpc/connect/protocol-grpc');
 const { AspenError, RemoteError } = require('../error.js');
 const { StatusError } = require('../rpc/rpc_handler.js');
+const { IF_SERVING } = require('./routes.js');
 
 /** @import * as aspen from '../index.js' */
 /** @typedef {Readonly<Record<string, string>>} AspenHeaders */
@@ -87,6 +88,7 @@ function fromText(key, text) {
 /** @type {(headers: AspenHeaders, metadata?: Headers) => Headers} */
 function toMetadata(headers, metadata = new Headers()) {
   for (const [key, values] of Object.entries(headers)) {
+    if (key === IF_SERVING) continue;
     for (const text of values.split('\n')) {
       try {
         metadata.append(key, fromText(key, text));

@@ -8,13 +8,15 @@ const { ignore } = require('../monitoring/interceptors.js');
 const { onlyMessage, wireOf } = require('./messages.js');
 const { toConnectError, toHeaders, toMetadata } = require('./metadata.js');
 const { acceptOptions } = require('./options.js');
+const { Routes } = require('./routes.js');
 
 /** @import { DescMethod } from '@bufbuild/protobuf' */
 /** @import { ContextValues, StreamRequest, StreamResponse, Transport, UnaryRequest } from '@connectrpc/connect' */
 /** @import * as aspen from '../index.js' */
 /** @import { TransportOptions } from './index.js' */
 /** @import { Wire } from './messages.js' */
-/** @typedef {(request: UnaryRequest | StreamRequest, metadata: aspen.ReplyMetadata) => aspen.RpcOptions} OptionsOf */
+/** @typedef {[target: string, options: aspen.RpcOptions]} Route */
+/** @typedef {(request: UnaryRequest | StreamRequest, metadata: aspen.ReplyMetadata) => Promise<Route>} RouteOf */
 
 const CALL_OPTIONS = [
   'routing', 'key', 'provider', 'tags', 'where', 'attemptsMax', 'backoffMs', 'breakerFailures', 'breakerCooldownMs',
@@ -55,29 +57,30 @@ async function* exchange(call, parts) {
   if (failure !== undefined) throw failure;
 }
 
-/** @type {(node: aspen.Node, request: StreamRequest, wire: Wire, options: aspen.RpcOptions) => AsyncGenerator<unknown, void>} */
-async function* replyParts(node, request, wire, options) {
+/** @type {(node: aspen.Node, request: StreamRequest, wire: Wire, route: Promise<Route>) => AsyncGenerator<unknown, void>} */
+async function* replyParts(node, request, wire, route) {
+  const [target, options] = await route;
   const parts = requestParts(request, wire);
   switch (request.method.methodKind) {
     case 'server_streaming':
-      return yield* node.callStream(wire.target, await onlyMessage(parts, 'request'), options);
+      return yield* node.callStream(target, await onlyMessage(parts, 'request'), options);
     case 'client_streaming':
-      return void (yield await node.call(wire.target, parts, options));
+      return void (yield await node.call(target, parts, options));
     default:
-      return yield* exchange(await node.callDuplex(wire.target, options), parts);
+      return yield* exchange(await node.callDuplex(target, options), parts);
   }
 }
 
 /**
  * Resolves with the reply's headers. As over HTTP/2, it rejects if no handler has answered, and a handler's error comes
  * from reading the messages.
- * @type {(node: aspen.Node, request: StreamRequest, wire: Wire, optionsOf: OptionsOf) => Promise<StreamResponse>}
+ * @type {(node: aspen.Node, request: StreamRequest, wire: Wire, routeOf: RouteOf) => Promise<StreamResponse>}
  */
-async function sendStream(node, request, wire, optionsOf) {
+async function sendStream(node, request, wire, routeOf) {
   let begin = ignore;
   const begun = new Promise((resolve) => (begin = () => resolve(undefined)));
   const metadata = new ReplyMetadata(begin);
-  const parts = replyParts(node, request, wire, optionsOf(request, metadata));
+  const parts = replyParts(node, request, wire, routeOf(request, metadata));
   const first = parts.next();
   await Promise.race([begun, first]).catch((error) => {
     if (error.code !== 'REMOTE_ERROR') throw toConnectError(error);
@@ -100,12 +103,14 @@ async function sendStream(node, request, wire, optionsOf) {
   return { stream: true, service, method, header: toMetadata(metadata.headers), message: messages(), trailer };
 }
 
-/** @type {(node: aspen.Node, request: UnaryRequest, wire: Wire, optionsOf: OptionsOf) => Promise<any>} */
-async function sendUnary(node, request, wire, optionsOf) {
+/** @type {(node: aspen.Node, request: UnaryRequest, wire: Wire, routeOf: RouteOf) => Promise<any>} */
+async function sendUnary(node, request, wire, routeOf) {
   const { service, method } = request;
   const metadata = new ReplyMetadata();
   try {
-    const reply = await node.call(wire.target, wire.input.serialize(request.message), optionsOf(request, metadata));
+    const body = wire.input.serialize(request.message);
+    const [target, options] = await routeOf(request, metadata);
+    const reply = await node.call(target, body, options);
     const [header, trailer] = [toMetadata(metadata.headers), toMetadata(metadata.trailers)];
     return { stream: false, service, method, header, message: wire.output.parse(reply), trailer };
   } catch (error) {
@@ -115,8 +120,9 @@ async function sendUnary(node, request, wire, optionsOf) {
 
 /** @type {(node: aspen.Node, options?: TransportOptions) => Transport} */
 function createTransport(node, options) {
-  const known = acceptOptions(options, ['defaultTimeoutMs', 'waitForReady', ...CALL_OPTIONS]);
+  const known = acceptOptions(options, ['target', 'defaultTimeoutMs', 'waitForReady', ...CALL_OPTIONS]);
   const chosen = Object.fromEntries(Object.entries(known).filter(([name]) => CALL_OPTIONS.includes(name)));
+  const routes = new Routes(node, known);
   const failFast = !known.waitForReady;
   /** @type {WeakMap<DescMethod, Wire>} */
   const wires = new WeakMap();
@@ -132,16 +138,16 @@ function createTransport(node, options) {
     wires.set(method, wire);
     const timeoutMs = given === undefined ? known.defaultTimeoutMs : given > 0 ? given : undefined;
     const deadline = performance.now() + (timeoutMs ?? Infinity);  // an interceptor may wait, or call again
-    /** @type {OptionsOf} */
-    const optionsOf = (request, metadata) => ({
+    /** @type {RouteOf} */
+    const routeOf = (request, metadata) => routes.resolve(method, () => ({
       ...chosen, failFast, metadata, signal: request.signal, headers: toHeaders(request.header),
       timeoutMs: Math.max(deadline - performance.now(), TIMEOUT_MS_MIN),
-    });
+    }));
     const req = {
       stream: send === sendStream, service: method.parent, method, requestMethod: 'POST', url: wire.url,
       header: new Headers(header), contextValues, message,
     };
-    const next = (/** @type {any} */ request) => send(node, request, wire, optionsOf);
+    const next = (/** @type {any} */ request) => send(node, request, wire, routeOf);
     return run(/** @type {any} */ ({ interceptors: known.interceptors, signal, timeoutMs, req, next }));
   };
   return { unary: caller(runUnaryCall, sendUnary), stream: caller(runStreamingCall, sendStream) };

@@ -22,6 +22,8 @@ type Retries = 'attemptsMax' | 'backoffMs' | 'breakerFailures' | 'breakerCooldow
 
 /** aspen's options for choosing a provider and for retries apply to every call. */
 export interface TransportOptions<C extends ConnectTypes> extends MessageOptions<C>, Pick<RpcOptions, Routing | Retries> {
+  /** A service's name. Health checks and reflection then concern its servers, and one that is not serving gets no new calls. */
+  target?: string;
   /** Without it or a call's `timeoutMs`, a call has no deadline. */
   defaultTimeoutMs?: number;
   /** Wait for a provider until the deadline, instead of failing with `Code.Unavailable`. */

@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from .._actors.legacy import _formats as _legacy_formats
     from .._jobs import _flow, _flow_base, _flow_steps, _job_worker
     from .._jobs.legacy import _inference
+    from ..grpc.legacy import _peer as _grpc_peer
     from . import _aio_run
 else:
     asyncio = LazyModule("asyncio")
@@ -21,6 +22,7 @@ else:
     _flow = LazyModule("aspen._jobs._flow")
     _flow_base = LazyModule("aspen._jobs._flow_base")
     _flow_steps = LazyModule("aspen._jobs._flow_steps")
+    _grpc_peer = LazyModule("aspen.grpc.legacy._peer")
     _inference = LazyModule("aspen._jobs.legacy._inference")
     _job_worker = LazyModule("aspen._jobs._job_worker")
     _legacy_formats = LazyModule("aspen._actors.legacy._formats")
@@ -31,6 +33,7 @@ __all__ = [
     "_flow",
     "_flow_base",
     "_flow_steps",
+    "_grpc_peer",
     "_inference",
     "_job_worker",
     "_legacy_formats",

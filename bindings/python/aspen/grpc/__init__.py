@@ -4,7 +4,7 @@
     stock_pb2_grpc.add_StockServicer_to_server(Stock(), server)
     server.start()
 
-    stub = stock_pb2_grpc.StockStub(aspen.grpc.channel(node))    # instead of grpc.secure_channel(...)
+    stub = stock_pb2_grpc.StockStub(aspen.grpc.channel(node, "shop.Stock"))    # instead of grpc.secure_channel(...)
 
 `aspen.grpc.aio` has the same for grpc.aio. The method /pkg.Service/Method is the target pkg.Service.Method.
 """
@@ -23,26 +23,30 @@ except ImportError as missing:
 from .. import CallOptions, Node
 from . import aio
 from ._channel import Channel
-from ._options import Options, Settings, refuse_credentials, require_node
+from ._options import Options, Settings, refuse_credentials, require_node, takes_target
 from ._server import Server
 
 __all__ = ["aio", "channel", "server"]
 
 
+@takes_target
 def channel(
     node: Node,
     options: Options = None,
     compression: grpc.Compression | None = None,
     *,
+    target: str | None = None,
     credentials: None = None,
     **call_options: Unpack[CallOptions],
 ) -> grpc.Channel:
     """A channel to every service of the mesh. `call_options`, such as `tags`, apply to each call.
 
+    `channel(node, "shop.Stock", ...)` has a target: health, reflection and readiness are those of its servers.
+
     Errors: Unsupported, for credentials and for an option that aspen cannot honour.
     """
     refuse_credentials(credentials, "channel")
-    return Channel(require_node(node, Node), Settings(options, call_options))
+    return Channel(require_node(node, Node), Settings(options, call_options, target))
 
 
 def server(

@@ -8,15 +8,16 @@ from dataclasses import dataclass, replace
 from functools import partial, partialmethod
 from typing import Any, Self
 
-import grpc
-from grpc import StatusCode, aio
+from grpc import ChannelConnectivity, StatusCode, aio
 
 from .._base._dispatcher import describe
 from .._node._aio_node import Node
+from ..errors import AspenError
 from ._aio_call import CALLS, Call, ManyRequests, send_all
 from ._mapping import OK, Pairs, Status
-from ._method import Method, to_target
+from ._method import Method
 from ._options import Convert, Settings
+from ._routes import READY_PERIOD_SECONDS, state_after
 from ._rpc import Rpc
 
 Intercept = Callable[..., Any]
@@ -33,6 +34,8 @@ class Channel(aio.Channel):
         self._node, self._settings = node, settings
         self._rpcs: set[Rpc] = set()
         self._closed = asyncio.Event()
+        self._state = ChannelConnectivity.IDLE if settings.routes.target else ChannelConnectivity.READY
+        self._asking: asyncio.Task[None] | None = None
         self._intercepts: dict[tuple[bool, bool], list[Intercept]] = {shape: [] for shape in _INTERCEPTORS}
         for interceptor in interceptors:
             # As in grpcio, an interceptor of several kinds counts as the first.
@@ -51,7 +54,7 @@ class Channel(aio.Channel):
         _registered_method: bool = False,
     ) -> Any:
         shape = streams_request, streams_reply
-        described = Method(self._settings, to_target(method), *shape, request_serializer, response_deserializer)
+        described = Method(self._settings, method, *shape, request_serializer, response_deserializer)
         return _Callable(self, described, method.encode(), self._intercepts[shape])
 
     unary_unary: Any = partialmethod(_method, False, False)
@@ -59,16 +62,35 @@ class Channel(aio.Channel):
     stream_unary: Any = partialmethod(_method, True, False)
     stream_stream: Any = partialmethod(_method, True, True)
 
-    def get_state(self, try_to_connect: bool = False) -> grpc.ChannelConnectivity:
-        """A channel is ready while it is open. That says nothing about any one service."""
-        return grpc.ChannelConnectivity.SHUTDOWN if self._closed.is_set() else grpc.ChannelConnectivity.READY
+    def get_state(self, try_to_connect: bool = False) -> ChannelConnectivity:
+        """The last known state of the target's servers. Without a target, a channel is ready while it is open."""
+        if self._closed.is_set():
+            return ChannelConnectivity.SHUTDOWN
+        if self._settings.routes.target and (self._asking is None or self._asking.done()):
+            self._asking = asyncio.create_task(self._ask())
+        return self._state
 
-    async def wait_for_state_change(self, last_observed_state: grpc.ChannelConnectivity) -> None:
-        if last_observed_state is self.get_state():
-            await self._closed.wait()
+    async def _ask(self) -> None:
+        try:
+            await self._settings.routes.ask_ready(self._node)
+            self._state = state_after(None)
+        except AspenError as error:
+            self._state = state_after(error)
+
+    async def wait_for_state_change(self, last_observed_state: ChannelConnectivity) -> None:
+        while self.get_state() is last_observed_state:
+            if self._asking is not None:
+                await asyncio.wait([self._asking])
+            if self._state is last_observed_state or self._closed.is_set():
+                await asyncio.sleep(READY_PERIOD_SECONDS)
 
     async def channel_ready(self) -> None:
-        self._require_open()
+        if self._settings.routes.target:
+            await self._ask()
+        while (state := self.get_state()) is not ChannelConnectivity.READY:
+            if state is ChannelConnectivity.SHUTDOWN:
+                raise aio.UsageError("Channel is closed.")
+            await self.wait_for_state_change(state)
 
     async def close(self, grace: float | None = None) -> None:
         """Cancels the calls that outlast `grace`. The node stays open."""
@@ -139,7 +161,7 @@ class _Callable:
         if not self.intercepts:
             timeout = details.timeout
             options = self.method.options(timeout, details.metadata, details.credentials, details.wait_for_ready)
-            redirected = replace(self, method=replace(self.method, target=to_target(details.method)))
+            redirected = replace(self, method=replace(self.method, path=details.method))
             return redirected._start(request, timeout, options)
         rpc, call = self._new_call(None)  # an interceptor may retry after the timeout
         if isinstance(call, ManyRequests) and request is None:

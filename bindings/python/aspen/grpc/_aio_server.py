@@ -13,16 +13,18 @@ from typing import Any, NoReturn
 import grpc
 from grpc import StatusCode, aio
 
-from .._base._aio_run import run
+from .._base._aio_run import handler_loop, run
 from .._base._callables import is_async
+from .._rpc._aio_rpc_node import Service
 from .._rpc._rpc import as_async
 from .._rpc._rpc_context import current_call
 from ..errors import AspenError, Cancelled, InvalidArgument
 from ._context import BaseContext, Exchange
 from ._mapping import Pairs, to_reply_headers
+from ._routes import READY_METHOD
 from ._rpc import EOF
 from ._server import invoke
-from ._services import Services, behaviour_of, require_handler, to_grace
+from ._services import Services, behaviour_of, require_handler, service_of, to_grace
 
 
 class Context(BaseContext, aio.ServicerContext[Any, Any]):
@@ -115,16 +117,24 @@ def _for_thread(parts: AsyncIterator[object], loop: asyncio.AbstractEventLoop) -
     return iter(lambda: asyncio.run_coroutine_threadsafe(read(), loop).result(), EOF)
 
 
+def _cancel_from_another_task(handler: asyncio.Task[Any] | None) -> None:
+    """The handler would go on waiting for a call that has ended."""
+    with suppress(RuntimeError):  # on the thread of a plain method
+        if handler is not None and asyncio.current_task() is not handler:
+            handler.cancel()
+
+
 class Server(Services, aio.Server):
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
         self._stopped = asyncio.Event()
 
     async def start(self) -> None:
-        starts = self._starts(self._handle)
+        starts = self._starts(self._handle, handler_loop())
         try:
-            for serve in starts:
-                self._served.append(await serve())
+            for name, announce in starts:
+                with self._tolerating(name):
+                    self._served.append(Service(self._widen(await run(announce))))
         except BaseException:
             await self.stop(None)
             raise
@@ -134,24 +144,30 @@ class Server(Services, aio.Server):
             with suppress(AspenError):  # the node has closed
                 await start(grace=to_grace(grace))
 
-        await asyncio.gather(*(drain(service.drain) for service in self._served))
+        await asyncio.gather(*(drain(service.drain) for service in reversed(self._served)))
         self._stopped.set()
 
     async def wait_for_termination(self, timeout: float | None = None) -> bool:
-        """True if the timeout has passed."""
+        """True if the timeout has passed. It also returns once the node has closed."""
         with suppress(TimeoutError):
             async with asyncio.timeout(timeout):
-                await self._stopped.wait()
-        return not self._stopped.is_set()
+                while not self._stopped.is_set() and not self._node.closed:
+                    with suppress(TimeoutError):
+                        await asyncio.wait_for(self._stopped.wait(), 1)
+        return not (self._stopped.is_set() or self._node.closed)
 
     async def _handle(self, path: str, request: Any) -> object:
         exchange = Exchange(current_call(), self._settings)
+        if self._is_conditional(exchange):
+            await self._require_serving(exchange, service_of(path))
+        if exchange.call.method == READY_METHOD:
+            return self._node.id.encode()
+        exchange.on_abort = partial(_cancel_from_another_task, asyncio.current_task())
         self._admit()
         try:
             handler = await self._chain(exchange, path, self._find) if self._interceptors else self._handlers[path]
             require_handler(exchange, handler)
-            run_method = _invoke if is_async(behaviour_of(handler)) else self._invoke_on_thread
-            return exchange.outcome(await run_method(exchange, request))
+            return await self._run(exchange, request)
         except Exception as error:
             raise self._to_answer(exchange, path, error) from None
         except asyncio.CancelledError:
@@ -160,6 +176,19 @@ class Server(Services, aio.Server):
             raise
         finally:
             self._dismiss(exchange)
+
+    async def _run(self, exchange: Exchange, request: Any) -> object:
+        run_method = _invoke if is_async(behaviour_of(exchange.handler)) else self._invoke_on_thread
+        return exchange.outcome(await run_method(exchange, request))
+
+    async def _require_serving(self, exchange: Exchange, service: str) -> None:
+        if checks := self._checks_due(exchange, service):
+            answers = []
+            for check, request in checks:
+                with suppress(Exception):  # as for a name that it does not know
+                    answers.append(await self._run(check, request))
+            self._verdicts.note(service, answers)
+        self._verdicts.require_serving(service)
 
     async def _invoke_on_thread(self, exchange: Exchange, request: Any) -> Any:
         loop = asyncio.get_running_loop()

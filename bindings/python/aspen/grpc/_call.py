@@ -11,6 +11,7 @@ from typing import Any, Self, TypeVar
 
 import grpc
 
+from .._base._pool import Pool
 from ._mapping import Status
 from ._rpc import EOF, Rpc, run_callback
 
@@ -29,8 +30,11 @@ def wait_on_loop(rpc: Rpc, coroutine: Coroutine[Any, Any, T]) -> T:
 class Call(grpc.RpcError, grpc.Call, grpc.Future):  # type: ignore[type-arg]
     """As in grpcio, one object is the call, its future, the iterator of its replies and its error."""
 
-    def __init__(self, rpc: Rpc, channel: object = None) -> None:
+    def __init__(self, rpc: Rpc, pool: Pool | None = None, channel: object = None) -> None:
+        """`pool` runs its callbacks. A call that has ended needs none."""
         super().__init__()
+        self._pool = pool
+        self._callbacks: list[Callable[[], object]] = []
         self._rpc = rpc
         self._channel = channel  # keeps the loop running
         self._ended = threading.Event()
@@ -72,10 +76,21 @@ class Call(grpc.RpcError, grpc.Call, grpc.Future):  # type: ignore[type-arg]
         return self._rpc.was_cancelled
 
     def add_callback(self, callback: Callable[[], None]) -> bool:
-        return self._rpc.add_callback(callback)
+        return self._rpc.add_callback(partial(self._pass_on, callback))
+
+    def _pass_on(self, callback: Callable[[], object]) -> None:
+        """The event loop calls this for all callbacks in one turn. They then run in their order."""
+        assert self._pool is not None and self._rpc.loop is not None
+        if not self._callbacks:
+            self._rpc.loop.call_soon(self._pool.submit, id(self), self._run_callbacks)
+        self._callbacks.append(callback)
+
+    def _run_callbacks(self) -> None:
+        while self._callbacks:
+            run_callback(self._callbacks.pop(0))
 
     def add_done_callback(self, fn: Callable[[Any], None]) -> None:
-        if not self._rpc.add_callback(partial(fn, self)):
+        if not self.add_callback(partial(fn, self)):
             run_callback(partial(fn, self))
 
     def initial_metadata(self) -> Any:

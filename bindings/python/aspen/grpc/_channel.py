@@ -1,7 +1,7 @@
 """The channel of blocking stubs.
 
 A plain unary call runs on its caller's thread. Futures and streams are tasks on one event loop per channel, whose
-thread starts with the first of them. It also runs their callbacks.
+thread starts with the first of them. Their callbacks run on other threads, so they may wait.
 """
 
 from __future__ import annotations
@@ -11,25 +11,28 @@ import contextvars
 import threading
 import weakref
 from collections.abc import Callable, Iterator
-from functools import partialmethod
+from functools import partial, partialmethod
 from typing import Any, Self
 
 import grpc
-from grpc import StatusCode
+from grpc import ChannelConnectivity, StatusCode
 
 from .. import Node
 from .._app._views import views_of
 from .._base._dispatcher import log
 from .._base._origin import parent
+from .._base._pool import Pool
 from .._rpc._rpc_metadata import ReplyMetadata, fill_from_error
 from .._rpc._rpc_nested import Parent
 from ..errors import AspenError
 from ._call import Call, wait_on_loop
 from ._mapping import OK, Failure, Pairs, Status, status_of
-from ._method import Method, conclude, to_target
+from ._method import Method, conclude
 from ._options import Convert, Settings
-from ._rpc import Rpc
+from ._routes import READY_PERIOD_SECONDS, state_after
+from ._rpc import Rpc, run_callback
 
+_CALLBACK_THREADS_MAX = 4096
 _CLOSED = Status(StatusCode.CANCELLED, "Channel closed!")
 
 
@@ -60,6 +63,8 @@ class Channel(grpc.Channel):
         self._async_node = views_of(node).aio
         self._plain_calls = Parent(None)  # its end cancels them
         self._rpcs: set[Rpc] = set()
+        self._callbacks = Pool("aspen grpc callbacks", _CALLBACK_THREADS_MAX)
+        self._subscribers: dict[object, threading.Event] = {}  # each with the end of its subscription
         self._lock = threading.Lock()
         self._loop: asyncio.AbstractEventLoop | None = None
 
@@ -73,7 +78,7 @@ class Channel(grpc.Channel):
         _registered_method: bool = False,
     ) -> Any:
         shape = streams_request, streams_reply
-        described = Method(self._settings, to_target(method), *shape, request_serializer, response_deserializer)
+        described = Method(self._settings, method, *shape, request_serializer, response_deserializer)
         return _CALLABLES[shape](self, described)
 
     unary_unary: Any = partialmethod(_method, False, False)
@@ -81,13 +86,29 @@ class Channel(grpc.Channel):
     stream_unary: Any = partialmethod(_method, True, False)
     stream_stream: Any = partialmethod(_method, True, True)
 
-    def subscribe(self, callback: Callable[[grpc.ChannelConnectivity], None], try_to_connect: bool = False) -> None:
-        """A channel is ready while it is open. That says nothing about any one service."""
-        state = grpc.ChannelConnectivity
-        callback(state.SHUTDOWN if self._plain_calls.ended else state.READY)
+    def subscribe(self, callback: Callable[[ChannelConnectivity], None], try_to_connect: bool = False) -> None:
+        """Reports the state of the target's servers. Without a target, a channel is ready while it is open."""
+        if self._plain_calls.ended or not self._settings.routes.target:
+            callback(ChannelConnectivity.SHUTDOWN if self._plain_calls.ended else ChannelConnectivity.READY)
+            return
+        ended = self._subscribers.setdefault(callback, threading.Event())
+        threading.Thread(target=self._follow, args=[callback, ended], name="aspen grpc state", daemon=True).start()
 
-    def unsubscribe(self, callback: Callable[[grpc.ChannelConnectivity], None]) -> None:
-        """The callback has had its only call."""
+    def _follow(self, callback: Callable[[ChannelConnectivity], None], ended: threading.Event) -> None:
+        last = None
+        while last is not ChannelConnectivity.SHUTDOWN and not self._plain_calls.ended and not ended.is_set():
+            try:
+                self._settings.routes.ask_ready(self._node)
+                state = state_after(None)
+            except AspenError as error:
+                state = state_after(error)
+            if state is not last and not ended.is_set():
+                run_callback(partial(callback, last := state))
+            ended.wait(READY_PERIOD_SECONDS)
+
+    def unsubscribe(self, callback: Callable[[ChannelConnectivity], None]) -> None:
+        if ended := self._subscribers.pop(callback, None):
+            ended.set()
 
     def close(self) -> None:
         """Cancels the running calls. The node stays open."""
@@ -110,6 +131,8 @@ class Channel(grpc.Channel):
         self._require_open()
         outer = parent.set(self._plain_calls)
         try:
+            if self._settings.routes.may_be_ambiguous(method.target):
+                self._settings.routes.require_one_program(method.target, self._node.services())
             data = method.encode(request, options)
             return method.from_bytes(self._node.call(method.target, data, **options))
         except (AspenError, Failure) as error:
@@ -127,7 +150,7 @@ class Channel(grpc.Channel):
             rpc = Rpc(loop, timeout)
             self._rpcs.add(rpc)
             rpc.add_callback(lambda: self._rpcs.discard(rpc))  # which also keeps the channel, and so its loop
-        call = Call(rpc, self)
+        call = Call(rpc, self._callbacks, self)
         loop.call_soon_threadsafe(rpc.start, method.driver(self._async_node, rpc, request, options))
         if method.streams_request:
             arguments = _send_all, method, rpc, request

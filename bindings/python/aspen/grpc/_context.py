@@ -5,14 +5,16 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterable
 from typing import Any, NoReturn
+from urllib.parse import quote
 
 import grpc
 from grpc import StatusCode
 
 from .. import _native
 from .._base._calls import Call
+from .._base._lazy import _grpc_peer
 from .._rpc._rpc_context import CallContext, StatusError
-from ._mapping import Failure, Metadatum, Pairs, to_metadata, to_reply_headers
+from ._mapping import CALLER_ADDRESS, Failure, Metadatum, Pairs, to_metadata, to_reply_headers
 from ._options import Settings
 from ._rpc import EOF, run_callback
 
@@ -28,6 +30,7 @@ class Exchange:
     details: str | None = None
     trailers: Pairs | None = None
     abort: Exception | None = None  # what was raised to end the handler
+    on_abort: Callable[[], object] | None = None  # in grpc.aio, which sends the status at once
     is_done = False
     _stopped = False
 
@@ -104,7 +107,9 @@ class BaseContext:
         return to_metadata(self._exchange.call.headers)
 
     def peer(self) -> str:
-        return f"aspen:{self._exchange.call.caller}"
+        if address := self._exchange.call.headers.get(CALLER_ADDRESS):
+            return "ipv6:" + quote(address, safe=":") if address.startswith("[") else f"ipv4:{address}"
+        return _grpc_peer.NodePeer(f"aspen:{self._exchange.call.caller}")
 
     def peer_identities(self) -> Iterable[bytes]:
         return [self._exchange.call.caller.encode()]
@@ -147,4 +152,7 @@ class BaseContext:
         self.set_code(StatusCode.UNKNOWN if is_ok else code)
         self.set_details("" if is_ok else details)
         self._exchange.abort = error
+        if self._exchange.on_abort is not None and not self._exchange.is_cancelled:
+            self._exchange.stop(self.code(), self._exchange.details or "")
+            self._exchange.on_abort()
         raise error

@@ -17,6 +17,9 @@ from ._details import DETAILS_KEY, whole_message
 
 Pairs = Iterable[tuple[str, str | bytes]]
 
+# aspen's own headers, which a handler does not see.
+IF_SERVING, CALLER_ADDRESS = "aspen-if-serving", "aspen-caller-address"
+
 _BY_NUMBER = {code.value[0]: code for code in StatusCode if code is not StatusCode.OK}
 _BY_ERROR = {
     "CANCELLED": StatusCode.CANCELLED,
@@ -135,9 +138,8 @@ def _texts(headers: Mapping[str, str]) -> Iterable[tuple[str, str]]:
 
 def to_metadata(headers: Mapping[str, str]) -> tuple[Metadatum, ...]:
     """For a request. Errors: Failure."""
-    if not headers:
-        return ()
-    return tuple(Metadatum(key, _from_text(key, text)) for key, text in _texts(headers))
+    pairs = (pair for pair in _texts(headers) if pair[0] not in (IF_SERVING, CALLER_ADDRESS))
+    return tuple(Metadatum(key, _from_text(key, text)) for key, text in pairs)
 
 
 def to_reply_metadata(headers: Mapping[str, str]) -> tuple[Metadatum, ...]:

@@ -6,7 +6,7 @@ import asyncio
 import math
 from collections.abc import AsyncIterator
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
@@ -18,15 +18,14 @@ from .._base._dispatcher import describe
 from .._rpc._rpc import open_call
 from .._rpc._rpc_metadata import ReplyMetadata
 from .._tracing._deferred import Streaming
-from ..errors import AspenError
+from ..errors import AspenError, NotFound, Unavailable
 from ._mapping import OK, Failure, Pairs, Status, status_of, to_headers, to_reply_metadata
 from ._options import Convert, Settings, refuse_credentials
 from ._rpc import Driver, Rpc
 
 
-def to_target(path: str | bytes) -> str:
-    text = path.decode() if isinstance(path, bytes) else path
-    return text.removeprefix("/").replace("/", ".")
+def _to_timeout(seconds: float | None) -> float:
+    return math.inf if seconds is None else max(seconds, 1e-9)
 
 
 def conclude(rpc: Rpc, metadata: ReplyMetadata, status: Status) -> None:
@@ -34,23 +33,30 @@ def conclude(rpc: Rpc, metadata: ReplyMetadata, status: Status) -> None:
     rpc.end(status)
 
 
-@dataclass(frozen=True)
+@dataclass
 class Method:
     settings: Settings
-    target: str
+    path: str | bytes
     streams_request: bool
     streams_reply: bool
     serializer: Convert
     deserializer: Convert
+    target: str = field(init=False)
+    needs_serving: bool = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.target = self.settings.routes.resolve(self.path)
+        self.needs_serving = self.settings.routes.needs_serving(self.path)
 
     def options(
         self, timeout: float | None, metadata: Pairs | None, credentials: object, wait_for_ready: bool | None
     ) -> dict[str, Any]:
         """The keyword arguments of aspen's call, which `encode` completes."""
         refuse_credentials(credentials, "call")
+        self.settings.routes.called.add(self.target)
         return {
             **self.settings.call_options,
-            "timeout": math.inf if timeout is None else max(timeout, 1e-9),
+            "timeout": _to_timeout(timeout),
             "headers": metadata,
             "fail_fast": not wait_for_ready,
         }
@@ -65,6 +71,8 @@ class Method:
         """Converts the metadata in `options`, and serializes a single request. Errors: Failure."""
         if metadata := options.pop("headers"):
             options["headers"] = to_headers(metadata)
+        if self.needs_serving and not self.streams_request:
+            options |= self.settings.routes.only_if_serving(options)
         return b"" if self.streams_request else self.to_bytes(request)
 
     def driver(self, node: aio.Node, rpc: Rpc, request: object, options: dict[str, Any]) -> Driver:
@@ -80,9 +88,14 @@ class Method:
         metadata = options["metadata"] = ReplyMetadata()
         status = OK
         try:
+            if self.settings.routes.may_be_ambiguous(self.target):
+                self.settings.routes.require_one_program(self.target, await node.services())
             if self.streams_request:
                 await self._drive_upload(node, rpc, options)
             elif self.streams_reply:
+                if self.needs_serving and not options["fail_fast"]:  # a declined stream is not repeated
+                    await self._find_serving(node, rpc, options)
+                    options["timeout"] = _to_timeout(rpc.time_remaining())
                 async with node.call_stream(self.target, request, **options) as stream:
                     await self._receive(stream, rpc, metadata)
             else:
@@ -94,15 +107,34 @@ class Method:
         conclude(rpc, metadata, status)
 
     async def _drive_upload(self, node: aio.Node, rpc: Rpc, options: Any) -> None:
-        timeout = options.pop("timeout")
+        del options["timeout"]
         with Streaming(node, self.target, options) as intercepted:
-            opened = await run(open_call(node, self.target, timeout, options, duplex=self.streams_reply))
+            opened = await self._open(node, rpc, options)
         async with aio.Duplex(intercepted.watch(opened)) as call:
             sending = asyncio.create_task(self._send(call, rpc))
             try:
                 await self._receive(call, rpc, options["metadata"])
             finally:
                 sending.cancel()
+
+    async def _open(self, node: aio.Node, rpc: Rpc, options: Any) -> Any:
+        """A streamed request cannot be declined, so it first asks which server is serving."""
+
+        def start(**more: object) -> Any:
+            timeout = _to_timeout(rpc.time_remaining())
+            return run(open_call(node, self.target, timeout, options | more, duplex=self.streams_reply))
+
+        if self.needs_serving and (provider := await self._find_serving(node, rpc, options)):
+            with suppress(Unavailable):  # it has just stopped
+                return await start(provider=provider, fail_fast=True)
+        return await start()
+
+    async def _find_serving(self, node: aio.Node, rpc: Rpc, options: Any) -> str | None:
+        """A server's id, unless it is of an earlier release."""
+        asking = {"timeout": _to_timeout(rpc.time_remaining()), "fail_fast": options["fail_fast"]}
+        with suppress(NotFound):
+            return str(await self.settings.routes.ask_ready(node, self.target.rpartition(".")[0], **asking), "ascii")
+        return None
 
     async def _send(self, call: aio.Duplex, rpc: Rpc) -> None:
         with suppress(AspenError):  # the call has ended, and its reader learns why

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
+from functools import wraps
 from typing import Any, TypeVar
 
 from grpc import StatusCode
 
 from .. import _native
-from ..errors import Unsupported
+from ..errors import InvalidArgument, Unsupported
 from ._mapping import Failure
+from ._routes import Routes
 
 T = TypeVar("T")
 Options = Iterable[tuple[str, Any]] | None
@@ -25,7 +27,7 @@ _HINTS = (
     "grpc.http2.",
     "grpc.initial_reconnect_backoff_ms",
     "grpc.keepalive_",
-    "grpc.max_connection_idle_ms",
+    "grpc.max_connection_",
     "grpc.max_reconnect_backoff_ms",
     "grpc.min_reconnect_backoff_ms",
     "grpc.optimization_target",
@@ -41,6 +43,18 @@ def require_node(node: object, kind: type[T]) -> T:
     return node
 
 
+def takes_target(function: Callable[..., T]) -> Callable[..., T]:
+    """Lets a text follow the node, as the argument `target`. The options stand there too."""
+
+    @wraps(function)
+    def shifted(node: object, *arguments: Any, **named: Any) -> T:
+        if arguments and isinstance(arguments[0], str):
+            return function(node, *arguments[1:], target=arguments[0], **named)
+        return function(node, *arguments, **named)
+
+    return shifted
+
+
 def refuse_credentials(credentials: object, of: str) -> None:
     if credentials is not None:
         raise Unsupported(
@@ -53,11 +67,16 @@ def refuse_credentials(credentials: object, of: str) -> None:
 class Settings:
     """Of a channel or a server. Errors: Unsupported."""
 
-    def __init__(self, options: Options, call_options: Mapping[str, Any] | None = None) -> None:
+    def __init__(
+        self, options: Options, call_options: Mapping[str, Any] | None = None, target: str | None = None
+    ) -> None:
         self.call_options: dict[str, Any] = dict(call_options or {})
+        self.routes = Routes(target, self.call_options)
         self._limits = dict.fromkeys((_SEND_LIMIT, _RECEIVE_LIMIT), _MESSAGE_BYTES_MAX)
         for name, value in options or ():
             self._apply(name, value)
+        if target is not None and not all(map(str.isidentifier, target.split("."))):
+            raise InvalidArgument(f"the target is {target!r}; name a service, as in 'shop.Stock'", applied="no")
         for name in self.call_options.keys() & _OWN_CALL_OPTIONS.keys():
             raise TypeError(f"a channel has no option {name!r}; use the stub's {_OWN_CALL_OPTIONS[name]}")
 

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import contextvars
+import math
 import threading
+import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
@@ -14,13 +16,15 @@ import grpc
 from grpc import StatusCode
 
 from .._base._origin import detached
-from .._base._run import run
+from .._base._run import handler_loop, run
 from .._rpc._rpc_context import current_call
+from .._rpc._rpc_node import Service
 from ..errors import AspenError, InvalidArgument
 from ._context import BaseContext, Exchange
 from ._mapping import Failure, Pairs, status_of, to_reply_headers
+from ._routes import READY_METHOD
 from ._rpc import EOF
-from ._services import Services, behaviour_of, require_handler, to_grace
+from ._services import Services, behaviour_of, require_handler, service_of, to_grace
 
 _FOREVER_SECONDS = 2.0**63  # what grpcio's blocking context reports without a deadline
 
@@ -152,16 +156,17 @@ class Server(Services, grpc.Server):
         self._stopped = threading.Event()
 
     def start(self) -> None:
-        starts = self._starts(self._handle)
+        starts = self._starts(self._handle, handler_loop())
         try:
-            for serve in starts:
-                self._served.append(serve())
+            for name, announce in starts:
+                with self._tolerating(name):
+                    self._served.append(Service(self._widen(run(announce))))
         except BaseException:
             self.stop(None)
             raise
 
     def stop(self, grace: float | None) -> threading.Event:
-        drains = [service._dispatcher.drain(to_grace(grace), None) for service in self._served]
+        drains = [service._dispatcher.drain(to_grace(grace), None) for service in reversed(self._served)]
         running = [drain.submit(None, 0) for drain in drains]  # at once, so that no later call is accepted
 
         def wait() -> None:
@@ -176,14 +181,31 @@ class Server(Services, grpc.Server):
         return self._stopped
 
     def wait_for_termination(self, timeout: float | None = None) -> bool:
-        """True if the timeout has passed."""
-        return not self._stopped.wait(timeout)
+        """True if the timeout has passed. It also returns once the node has closed."""
+        end = time.monotonic() + (math.inf if timeout is None else timeout)
+        while not self._stopped.wait(min(end - time.monotonic(), 1)) and not self._node.closed:
+            if time.monotonic() >= end:
+                return True
+        return False
 
     def _handle(self, path: str, request: Any) -> object:
         exchange = Exchange(current_call(), self._settings)
+        if self._is_conditional(exchange):
+            self._require_serving(exchange, service_of(path))
+        if exchange.call.method == READY_METHOD:
+            return self._node.id.encode()
         if not exchange.call._streams_reply:
             return self._answer(exchange, path, request)
         return self._stream(exchange, path, request)
+
+    def _require_serving(self, exchange: Exchange, service: str) -> None:
+        if checks := self._checks_due(exchange, service):
+            answers = []
+            for check, request in checks:
+                with suppress(Exception):  # as for a name that it does not know
+                    answers.append(check.outcome(invoke(check, request)))
+            self._verdicts.note(service, answers)
+        self._verdicts.require_serving(service)
 
     def _stream(self, exchange: Exchange, path: str, request: Any) -> Iterator[object]:
         """A generator, so that aspen frees its place if the caller leaves."""

@@ -5,22 +5,27 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Executor
+from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
 from typing import Any, NamedTuple, NoReturn
 
 from grpc import StatusCode
 
-from .. import _native
-from .._base._dispatcher import describe
+from .._base._calls import Call
+from .._base._dispatcher import Loop, describe
 from .._base._failure import FailureLog
+from .._rpc import _rpc_server
 from .._rpc._rpc_context import RetryElsewhere, StatusError
-from ..errors import Unsupported
+from ..errors import PermissionDenied, Unsupported
 from ._context import Exchange
-from ._mapping import Failure, Metadatum, to_metadata
+from ._health import CHECK_PATH, Verdicts, questions, without_effect
+from ._mapping import IF_SERVING, Failure, Metadatum, to_metadata
 from ._options import Settings, refuse_credentials
+from ._routes import READY_METHOD, is_standard, to_alias
 
 _GRACE_SECONDS_MAX = 3600
-_CALLS_MAX = _native.limits()["RPC_SERVICE_CALLS"]
+_METHODS_MAX = 256
+_THREADS_MAX = 40_960
 
 
 class HandlerCallDetails(NamedTuple):
@@ -32,6 +37,10 @@ def behaviour_of(handler: Any) -> Any:
     if handler.request_streaming:
         return handler.stream_stream if handler.response_streaming else handler.stream_unary
     return handler.unary_stream if handler.response_streaming else handler.unary_unary
+
+
+def service_of(path: str) -> str:
+    return path.removeprefix("/").rpartition("/")[0]
 
 
 def to_grace(grace: float | None) -> float:
@@ -55,6 +64,7 @@ class Services:
         self._served: list[Any] = []
         self._was_started = False
         self._failures = FailureLog()
+        self._verdicts = Verdicts()
         self.add_generic_rpc_handlers(handlers or ())
 
     def add_generic_rpc_handlers(self, generic_rpc_handlers: Iterable[Any]) -> None:
@@ -81,21 +91,49 @@ class Services:
         if self._was_started:
             raise ValueError("the server has been started; add its handlers first, and start it once")
 
-    def _starts(self, handle: Callable[..., Any]) -> list[Callable[[], Any]]:
-        """A call of `node.serve` for each service. `handle` gets a path and aspen's request."""
+    def _starts(self, handle: Callable[..., Any], loop: Loop) -> list[tuple[str, Call[_rpc_server.Server]]]:
+        """Each service, with the call that announces it. `handle` gets a path and aspen's request.
+
+        The standard services come last, so that the mesh never shows them without the others.
+        """
         self._refuse_started()
-        self._was_started = True
-        methods: dict[str, dict[str, Any]] = {}
-        streaming = set()
-        for path, handler in self._handlers.items():
+        self._was_started = self._node._has_served = True
+        services: dict[str, dict[str, Any]] = {}
+        shared = {}
+        for path in self._handlers:
             service, _, name = path.removeprefix("/").rpartition("/")
-            methods.setdefault(service, {})[name] = partial(handle, path)
-            if handler.response_streaming:
-                streaming.add(service)
-        serve = partial(self._node.serve, inherit_deadline=False, inherit_lifetime=False)
-        # Streams last long, so each needs a thread of its own.
-        limits = dict.fromkeys(streaming, _CALLS_MAX)
-        return [partial(serve, name, each, concurrency_max=limits.get(name)) for name, each in methods.items()]
+            services.setdefault(service, {})[name] = partial(handle, path)
+            if is_standard(service):
+                shared[to_alias(service, name)] = services[service][name]
+        for service, methods in services.items():
+            if not is_standard(service) and len(methods) + len(shared) < _METHODS_MAX:
+                methods |= {**shared, READY_METHOD: partial(handle, f"/{service}/{READY_METHOD}")}
+        return [
+            (name, _rpc_server.serve(self._node, name, services[name], loop, (0, 0, 0, True), None, False))
+            for name in sorted(services, key=is_standard)
+        ]
+
+    def _tolerating(self, service: str) -> AbstractContextManager[None]:
+        """A channel with a target reaches a standard service without its own permission."""
+        return suppress(PermissionDenied) if is_standard(service) and self._served else nullcontext()
+
+    def _widen(self, server: _rpc_server.Server) -> _rpc_server.Server:
+        """Only the engine and the program's pool limit the calls that run at once."""
+        for pool in server._pools.values():
+            pool.resize(_THREADS_MAX)
+        return server
+
+    def _checks_due(self, exchange: Exchange, service: str) -> list[tuple[Exchange, bytes]]:
+        """The health checks that must run before the call."""
+        checks = []
+        for request in questions(service) if self._verdicts.is_due(service) else ():
+            check = Exchange(without_effect(exchange.call), self._settings)
+            check.handler = self._handlers[CHECK_PATH]
+            checks.append((check, request))
+        return checks
+
+    def _is_conditional(self, exchange: Exchange) -> bool:
+        return IF_SERVING in exchange.call.headers and CHECK_PATH in self._handlers
 
     def _chain(self, exchange: Exchange, path: str, find: Callable[[Any], Any]) -> Any:
         """The result of the interceptors, the last of which continues with `find`."""

@@ -12,23 +12,25 @@ from .. import CallOptions
 from ..aio import Node
 from ._aio_channel import Channel
 from ._aio_server import Server
-from ._options import Options, Settings, refuse_credentials, require_node
+from ._options import Options, Settings, refuse_credentials, require_node, takes_target
 
 __all__ = ["channel", "server"]
 
 
+@takes_target
 def channel(
     node: Node,
     options: Options = None,
     compression: grpc.Compression | None = None,
     interceptors: Iterable[grpc.aio.ClientInterceptor] | None = None,
     *,
+    target: str | None = None,
     credentials: None = None,
     **call_options: Unpack[CallOptions],
 ) -> grpc.aio.Channel:
     """As `aspen.grpc.channel`, in place of `grpc.aio.secure_channel`."""
     refuse_credentials(credentials, "channel")
-    return Channel(require_node(node, Node), Settings(options, call_options), list(interceptors or ()))
+    return Channel(require_node(node, Node), Settings(options, call_options, target), list(interceptors or ()))
 
 
 def server(

@@ -30,7 +30,7 @@ func main() {
 	} else {
 		node := must(aspen.Connect(ctx, "")) // the ticket is in ASPEN_TICKET
 		defer node.Close(ctx)
-		shop(ctx, pb.NewStockClient(aspengrpc.NewClient(node, aspengrpc.ClientOptions{})))
+		shop(ctx, pb.NewStockClient(aspengrpc.NewClient(node, aspengrpc.ClientOptions{Target: "shop.Stock"})))
 	}
 }
 

@@ -1,0 +1,1 @@
+"""What only the defaults before 0.5 need."""
