@@ -102,7 +102,10 @@ func (c *ClientConn) findServing(ctx context.Context, p *plan) (string, error) {
 	options := p.options
 	options.Headers, options.Metadata = nil, nil
 	var provider []byte
-	err := c.node.CallWith(withoutDefaultTimeout(ctx), p.service+"."+readyMethod, []byte{}, &provider, onlyIfServing(options))
+	var err error = aspen.ErrConnectionLost
+	for errors.Is(err, aspen.ErrConnectionLost) { // the question has no effect, and the next one avoids that server
+		err = c.node.CallWith(withoutDefaultTimeout(ctx), p.service+"."+readyMethod, []byte{}, &provider, onlyIfServing(options))
+	}
 	if errors.Is(err, aspen.ErrNotFound) {
 		return "", nil
 	}

@@ -41,6 +41,7 @@ Result<> FrameStream::receive(BytesView bytes) {
     return {};
   }
   if (const auto* cancel = std::get_if<frame::Cancel>(&frame)) backlog_.withdraw(cancel->id);
+  if (pings_ > 0 && std::holds_alternative<frame::Pong>(frame)) --pings_;
   if (!std::holds_alternative<frame::Ping>(frame)) return callbacks_.received(frame);
   send(frame::Pong{});
   return {};
@@ -90,6 +91,11 @@ void FrameStream::send(const Frame& frame) {
 void FrameStream::send_reply(const frame::Reply& reply, TimeNs deadline) {
   if (reply.body.data.size() <= limits::kSmallMessageBytes) return send(reply);
   enqueue(reply, {.key = reply.id, .deadline = deadline});
+}
+
+void FrameStream::ping() {
+  ++pings_;
+  send(frame::Ping{});
 }
 
 void FrameStream::drain() {

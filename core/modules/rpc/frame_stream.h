@@ -28,6 +28,9 @@ class FrameStream {
   void send_reply(const frame::Reply& reply, TimeNs deadline);
   Result<> check_space(size_t bytes) const { return backlog_.check_space(bytes); }
   void close(const Error& why);
+  void ping();
+  // Whether the peer has all frames, and has answered ping().
+  bool is_settled() const { return pings_ == 0 && undelivered() == 0; }
 
   size_t backlog() const { return backlog_.bytes(); }
   uint64_t progress() const { return stream_.progress(); }
@@ -51,6 +54,7 @@ class FrameStream {
   Callbacks callbacks_;
   net::FrameQueue backlog_;
   std::optional<Bytes> head_;  // the frame whose body comes next
+  size_t pings_ = 0;           // unanswered ones of ping()
   bool goodbye_due_ = false;   // after the backlog
 };
 

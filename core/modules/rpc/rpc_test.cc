@@ -117,6 +117,10 @@ TEST_F(RpcNodes, ADrainDeliversTheLastReplies) {
     co_return rpc.status().at("calls_pending");
   };
   EXPECT_EQ((caller.with<Rpc, uint64_t>(waiting)), 0U);
+  const auto knows_provider = [](mesh::Mesh& mesh, rt::Cx& /*cx*/) -> rt::Task<Result<bool>> {
+    co_return !mesh.providers(mesh::OfferKind::service, "s").empty();
+  };
+  EXPECT_EQ((caller.with<mesh::Mesh, bool>(knows_provider)), false);
 }
 
 TEST_F(RpcNodes, AnEmbeddedNodeCallsItself) {

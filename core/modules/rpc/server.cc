@@ -119,8 +119,22 @@ rt::Task<Result<>> Server::drain_service(rt::Cx& cx, uint64_t service, DurationN
     warn_of_conflict(rules_.defaults, defaults::kDrainGrace,
                      "the timeout of a drain lengthens its grace period");
   // The program may exit next.
-  if (!ASPEN_MUTANT("rpc-drain-leaves-replies")) std::ignore = co_await deliver_replies(cx, false);
+  if (!ASPEN_MUTANT("rpc-drain-leaves-replies")) std::ignore = co_await take_leave(cx);
   co_return Result<>();
+}
+
+// A call that is on its way when the process ends cannot move, because it may have run. A caller sends no
+// further one once it has the new record, and its pong follows those that it has sent.
+rt::Task<Result<>> Server::take_leave(rt::Cx& cx) {
+  std::set<NodeId> callers;
+  for (auto& [id, session] : sessions_) {
+    if (session.connection().liveness() == net::Liveness::answering)
+      callers.insert(session.connection().peer());
+  }
+  std::ignore = co_await rt::timeout(
+      cx, kGoodbyeTime, [&](rt::Cx& task) { return mesh_.push(task, {callers.begin(), callers.end()}); });
+  for (auto& [id, session] : sessions_) session.ping();
+  co_return co_await deliver_replies(cx, false);
 }
 
 rt::Task<Result<>> Server::drain(rt::Cx& cx) {
@@ -174,7 +188,7 @@ rt::Task<Result<>> Server::wait_for_receipts(rt::Cx& cx) {
   std::set<uint64_t> behind;
   for (const auto& [id, session] : sessions_) behind.insert(id);
   const auto has_all = [this](uint64_t id) {
-    return !sessions_.contains(id) || sessions_.at(id).undelivered() == 0;
+    return !sessions_.contains(id) || sessions_.at(id).is_settled();
   };
   while (std::erase_if(behind, has_all), !behind.empty()) ASPEN_CO_CHECK(co_await cx.sleep(kMillisecond));
   co_return Result<>();

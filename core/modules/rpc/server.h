@@ -40,6 +40,7 @@ class Server final : private Provider::Io {
   };
 
   rt::Task<Result<>> wait_for_credit(rt::Cx& cx, uint64_t service, uint64_t call);
+  rt::Task<Result<>> take_leave(rt::Cx& cx);
   // While callers go on receiving, until all have what was sent, or with `until_gone` have closed their
   // streams.
   rt::Task<Result<>> deliver_replies(rt::Cx& cx, bool until_gone);

@@ -45,10 +45,10 @@ class Routes {
   }
 
   /**
-   * Returns aspen's target for a call, and its options.
+   * Returns aspen's target for a call, its options, and for a streamed request perhaps a server that is serving.
    * @param {DescMethod} method
    * @param {() => aspen.RpcOptions} optionsNow
-   * @returns {Promise<[string, aspen.RpcOptions]>}
+   * @returns {Promise<[string, aspen.RpcOptions, string?]>}
    */
   async resolve({ parent: { typeName: service }, name, methodKind }, optionsNow) {
     const { target } = this.#options;
@@ -60,23 +60,26 @@ class Routes {
       this.#called.add(service);
     } else if (methodKind === 'unary' || methodKind === 'server_streaming') {
       // A declined stream is not repeated.
-      if (methodKind !== 'unary' && this.#options.waitForReady) await this.#findServing(service, optionsNow());
+      if (methodKind !== 'unary' && this.#options.waitForReady) await this.#findServing(service, optionsNow);
       return [own, onlyIfServing(optionsNow())];
     } else {  // a streamed request cannot be declined
-      const provider = await this.#findServing(service, optionsNow());
-      if (provider !== undefined) return [own, { ...optionsNow(), provider, failFast: true }];
+      const provider = await this.#findServing(service, optionsNow);
+      if (provider !== undefined) return [own, optionsNow(), provider];
     }
     return [own, optionsNow()];
   }
 
-  /** @type {(service: string, options: aspen.RpcOptions) => Promise<string | undefined>} */
-  async #findServing(service, options) {
-    const asking = onlyIfServing({ ...options, headers: undefined, metadata: undefined });
-    try {
-      return String(await this.#node.call(`${service}.${READY_METHOD}`, new Uint8Array(), asking));
-    } catch (error) {
-      if (/** @type {aspen.AspenError} */ (error).code === 'NOT_FOUND') return undefined;  // a server of an earlier release
-      throw error;
+  /** @type {(service: string, optionsNow: () => aspen.RpcOptions) => Promise<string | undefined>} */
+  async #findServing(service, optionsNow) {
+    for (;;) {
+      const asking = onlyIfServing({ ...optionsNow(), headers: undefined, metadata: undefined });
+      try {
+        return String(await this.#node.call(`${service}.${READY_METHOD}`, new Uint8Array(), asking));
+      } catch (error) {
+        const { code } = /** @type {aspen.AspenError} */ (error);
+        if (code === 'NOT_FOUND') return undefined;  // a server of an earlier release
+        if (code !== 'CONNECTION_LOST') throw error;  // the question has no effect, and the next one avoids that server
+      }
     }
   }
 

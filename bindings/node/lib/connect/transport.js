@@ -15,7 +15,7 @@ const { Routes } = require('./routes.js');
 /** @import * as aspen from '../index.js' */
 /** @import { TransportOptions } from './index.js' */
 /** @import { Wire } from './messages.js' */
-/** @typedef {[target: string, options: aspen.RpcOptions]} Route */
+/** @typedef {[target: string, options: aspen.RpcOptions, provider?: string]} Route */
 /** @typedef {(request: UnaryRequest | StreamRequest, metadata: aspen.ReplyMetadata) => Promise<Route>} RouteOf */
 
 const CALL_OPTIONS = [
@@ -59,15 +59,23 @@ async function* exchange(call, parts) {
 
 /** @type {(node: aspen.Node, request: StreamRequest, wire: Wire, route: Promise<Route>) => AsyncGenerator<unknown, void>} */
 async function* replyParts(node, request, wire, route) {
-  const [target, options] = await route;
+  const [target, options, provider] = await route;
   const parts = requestParts(request, wire);
+  let hasBegun = false;
+  async function* lazily() {
+    hasBegun = true;
+    yield* parts;
+  }
+  /** @type {<T>(start: (options: aspen.RpcOptions) => Promise<T>) => Promise<T>} */
+  const atProvider = (start) => (provider === undefined ? start(options) : start({ ...options, provider, failFast: true })
+    .catch((error) => (error.code === 'UNAVAILABLE' && !hasBegun ? start(options) : Promise.reject(error))));  // it has just stopped
   switch (request.method.methodKind) {
     case 'server_streaming':
       return yield* node.callStream(target, await onlyMessage(parts, 'request'), options);
     case 'client_streaming':
-      return void (yield await node.call(target, parts, options));
+      return void (yield await atProvider((chosen) => node.call(target, lazily(), chosen)));
     default:
-      return yield* exchange(await node.callDuplex(target, options), parts);
+      return yield* exchange(await atProvider((chosen) => node.callDuplex(target, chosen)), parts);
   }
 }
 

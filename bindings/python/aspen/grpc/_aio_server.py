@@ -76,7 +76,7 @@ class Context(BaseContext, aio.ServicerContext[Any, Any]):
             callback(self)
 
     def cancelled(self) -> bool:
-        return self._exchange.is_cancelled
+        return self.code() is StatusCode.CANCELLED if self._exchange.abort else self._exchange.is_cancelled
 
     def done(self) -> bool:
         return self._exchange.is_done

@@ -18,7 +18,7 @@ from .._base._dispatcher import describe
 from .._rpc._rpc import open_call
 from .._rpc._rpc_metadata import ReplyMetadata
 from .._tracing._deferred import Streaming
-from ..errors import AspenError, NotFound, Unavailable
+from ..errors import AspenError, ConnectionLost, NotFound, Unavailable
 from ._mapping import OK, Failure, Pairs, Status, status_of, to_headers, to_reply_metadata
 from ._options import Convert, Settings, refuse_credentials
 from ._rpc import Driver, Rpc
@@ -131,10 +131,15 @@ class Method:
 
     async def _find_serving(self, node: aio.Node, rpc: Rpc, options: Any) -> str | None:
         """A server's id, unless it is of an earlier release."""
-        asking = {"timeout": _to_timeout(rpc.time_remaining()), "fail_fast": options["fail_fast"]}
-        with suppress(NotFound):
-            return str(await self.settings.routes.ask_ready(node, self.target.rpartition(".")[0], **asking), "ascii")
-        return None
+        while True:
+            asking = {"timeout": _to_timeout(rpc.time_remaining()), "fail_fast": options["fail_fast"]}
+            try:
+                reply = await self.settings.routes.ask_ready(node, self.target.rpartition(".")[0], **asking)
+                return str(reply, "ascii")
+            except ConnectionLost:  # the question has no effect, and the next one avoids that server
+                continue
+            except NotFound:
+                return None
 
     async def _send(self, call: aio.Duplex, rpc: Rpc) -> None:
         with suppress(AspenError):  # the call has ended, and its reader learns why
