@@ -28,6 +28,8 @@ class File {
   virtual Result<size_t> read(uint64_t offset, std::span<char> into) const = 0;
   // May have written a part when it fails.
   virtual Result<> write(uint64_t offset, BytesView bytes) = 0;
+  // The same, for a part of the file that gets many small writes later.
+  virtual Result<> prepare(uint64_t offset, BytesView bytes) { return write(offset, bytes); }
   // Everything written to the file so far.
   virtual Result<> sync() = 0;
   // The same as write and, of these bytes only, sync: one call where the system has it.

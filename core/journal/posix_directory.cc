@@ -47,6 +47,15 @@ class PosixFile final : public File {
 
   Result<> write(uint64_t offset, BytesView bytes) override { return write(offset, bytes, 0); }
 
+  // Linux caches a write in folios of up to its size. Each later write dirties a whole folio, and counts as
+  // that.
+  Result<> prepare(uint64_t offset, BytesView bytes) override {
+    constexpr size_t kFolioBytesMax = 16U << 10;
+    for (size_t at = 0; at < bytes.size(); at += kFolioBytesMax)
+      ASPEN_CHECK(write(offset + at, bytes.substr(at, kFolioBytesMax), 0));
+    return {};
+  }
+
   Result<> sync() override {
     if (::fdatasync(descriptor_) != 0) return io_error("sync", path_);
     return {};

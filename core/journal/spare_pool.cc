@@ -41,7 +41,7 @@ Result<SparePool::Spare> SparePool::take_first() {
   const std::string name(kNewSpare);
   size_t bytes = std::min(limits::kJournalZeroBytes, segment_bytes_);
   ASPEN_TRY(auto file, directory_.create(name));
-  ASPEN_CHECK(file->write(0, Bytes(bytes, '\0')));
+  ASPEN_CHECK(file->prepare(0, Bytes(bytes, '\0')));
   ASPEN_CHECK(file->sync());
   return Spare{.name = name, .file = std::move(file), .bytes = bytes};
 }
@@ -95,7 +95,7 @@ Result<> SparePool::make_slice_of_new() {
   }
   static const Bytes& zeroes = *new Bytes(limits::kJournalZeroBytes, '\0');  // in use during exit()
   auto slice = BytesView(zeroes).substr(0, std::min<size_t>(zeroes.size(), segment_bytes_ - zeroed_));
-  ASPEN_CHECK(making_->write(zeroed_, slice));
+  ASPEN_CHECK(making_->prepare(zeroed_, slice));
   // Each slice, so that the last one, and syncs of others meanwhile, need not wait for all of them.
   ASPEN_CHECK(making_->sync());
   zeroed_ += slice.size();
