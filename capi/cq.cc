@@ -15,11 +15,17 @@
 
 namespace aspen::capi {
 
-bool set_in_a_moment(const std::atomic<bool>& flag, int64_t timeout_ns) {
+bool set_in_a_moment(const std::atomic<bool>& flag, int64_t& timeout_ns, rt::Loan* loan) {
   if (flag) return true;
   if (simulated != nullptr) return false;
   thread_local rt::Spinner spinner;
-  return spinner.spin([&flag] { return flag.load(); }, timeout_ns < 0 ? kSecond : timeout_ns);
+  const DurationNs longest = timeout_ns < 0 ? kSecond : timeout_ns;
+  spinner.spin([&] { return flag.load() || (loan != nullptr && loan->is_offered()); }, longest);
+  if (flag || loan == nullptr) return flag;
+  const TimeNs began = timeout_ns > 0 ? rt::system_env().now() : 0;
+  if (!loan->borrow(flag, longest, spinner)) loan->decline();
+  if (!flag && timeout_ns > 0) timeout_ns -= std::min(timeout_ns, rt::system_env().now() - began);
+  return flag;
 }
 
 std::unique_lock<std::mutex> lock_eagerly(std::mutex& mutex) {
@@ -42,7 +48,7 @@ CompletionQueue::~CompletionQueue() {
 
 int CompletionQueue::fd() {
   std::lock_guard lock(mutex_);
-  if (!std::exchange(fd_given_, true) && !events_.empty()) make_readable();
+  if (!fd_given_.exchange(true) && !events_.empty()) make_readable();
   return fd_;
 }
 
@@ -55,9 +61,18 @@ void CompletionQueue::make_readable() {
 CompletionQueue::Pushed CompletionQueue::push(const aspen_event_t& event) {
   std::lock_guard lock(mutex_);
   events_.push_back(event);
-  has_events_.store(true, std::memory_order_release);
+  has_events_ = true;
   if (fd_given_ && events_.size() == 1) make_readable();
-  return {taken_ + events_.size() - 1, waiting_ > 0 && events_.size() == 1};  // that wakes them all
+  const bool is_first = events_.size() == 1;  // that wakes them all
+  return {taken_ + events_.size() - 1, waiting_ > 0 && is_first, is_first ? borrowed_ : nullptr};
+}
+
+// A program that waits on the descriptor never runs the engine.
+void CompletionQueue::expect(const std::shared_ptr<rt::Loan>& loan) {
+  if (fd_given_.load(std::memory_order_relaxed)) return loan->recall();
+  if (expected_.load(std::memory_order_relaxed) == loan.get()) return;
+  const std::lock_guard lock(mutex_);
+  expected_ = (loan_ = loan).get();
 }
 
 size_t CompletionQueue::poll(aspen_event_t* events, size_t max) {
@@ -83,10 +98,18 @@ size_t CompletionQueue::poll(aspen_event_t* events, size_t max) {
 }
 
 bool CompletionQueue::wait(int64_t timeout_ns) {
-  if (set_in_a_moment(has_events_, timeout_ns)) return true;
+  if (has_events_) return true;
   if (Simulated* simulation = simulated) return simulation->wait(has_events_, timeout_ns);
-  std::unique_lock lock(mutex_);
-  return wait_until_done(ready_, lock, timeout_ns, waiting_, [this] { return !events_.empty(); });
+  std::unique_lock lock = lock_eagerly(mutex_);
+  const bool may_borrow = borrowed_ == nullptr && timeout_ns != 0 && rt::Loan::can_borrow();
+  rt::Loan* loan = may_borrow ? (borrowed_ = loan_).get() : nullptr;
+  lock.unlock();
+  bool has_come = set_in_a_moment(has_events_, timeout_ns, loan);
+  lock = lock_eagerly(mutex_);
+  if (!has_come)
+    has_come = wait_until_done(ready_, lock, timeout_ns, waiting_, [this] { return !events_.empty(); });
+  if (loan != nullptr) borrowed_ = nullptr;
+  return has_come;
 }
 
 void CompletionQueue::forget(uint64_t number) {

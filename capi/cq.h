@@ -19,6 +19,7 @@
 
 #include "capi/include/aspen.h"
 #include "core/base/fork.h"
+#include "core/rt/loan.h"
 
 namespace aspen::capi {
 
@@ -38,8 +39,9 @@ bool wait_until_done(std::condition_variable& changed, std::unique_lock<std::mut
   return done();
 }
 
-// Whether `flag` is set, or comes to be sooner than this thread could sleep and be woken.
-bool set_in_a_moment(const std::atomic<bool>& flag, int64_t timeout_ns);
+// Whether `flag` is set, or comes to be sooner than this thread could sleep and be woken. Meanwhile it runs
+// the engine, if `loan` is not null and offers that. It subtracts the time for that from a timeout.
+bool set_in_a_moment(const std::atomic<bool>& flag, int64_t& timeout_ns, rt::Loan* loan = nullptr);
 
 // For who has seen such a flag: the other thread is about to let go of the mutex, too soon to sleep for it.
 std::unique_lock<std::mutex> lock_eagerly(std::mutex& mutex);
@@ -54,10 +56,13 @@ class CompletionQueue {
 
   struct Pushed {
     uint64_t number;
-    bool wake;  // wake() has to follow, outside of locks that who waits will take
+    bool wake;                       // wake() has to follow, outside of locks that who waits will take
+    std::shared_ptr<rt::Loan> loan;  // then its note_done() has to follow
   };
   [[nodiscard]] Pushed push(const aspen_event_t& event);
   void wake() { ready_.notify_all(); }
+  // An operation of that engine will add an event.
+  void expect(const std::shared_ptr<rt::Loan>& loan);
   size_t poll(aspen_event_t* events, size_t max);
   bool wait(int64_t timeout_ns);
   int fd();
@@ -79,7 +84,10 @@ class CompletionQueue {
   size_t waiting_ = 0;               // threads in wait()
   const uint32_t process_ = fork_generation();
   const int fd_;
-  bool fd_given_ = false;
+  std::atomic<bool> fd_given_ = false;
+  std::shared_ptr<rt::Loan> loan_;                   // of the latest operation
+  std::atomic<const rt::Loan*> expected_ = nullptr;  // the same, without the lock
+  std::shared_ptr<rt::Loan> borrowed_;               // by the one thread in wait() that may borrow
 };
 
 }  // namespace aspen::capi

@@ -166,6 +166,7 @@ int32_t aspen_kv_range(aspen_node_t* node, const aspen_range_options_t* options,
     return ASPEN_INVALID_ARGUMENT;
   }
   auto state = aspen::capi::make_op(queue, tag, op);
+  state->expect_from(*node->handle->node);
   aspen_call_options_t call{};
   call.consistency = copied.consistency;
   call.timeout_ns = copied.timeout_ns;

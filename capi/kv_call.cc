@@ -140,8 +140,10 @@ std::shared_ptr<OpState> begin(aspen_node_t* node, const aspen_call_options_t* o
   if (op == nullptr) return nullptr;
   *op = nullptr;
   if (node == nullptr || node->handle->forked() || !read_call_options(options, copied)) return nullptr;
-  rt::note_exchange();
-  return make_op(queue, tag, op);
+  rt::note_own_request();
+  std::shared_ptr<OpState> state = make_op(queue, tag, op);
+  state->expect_from(*node->handle->node);
+  return state;
 }
 
 node::Node::Done<void> complete(std::shared_ptr<OpState> state) {

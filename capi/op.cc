@@ -99,7 +99,9 @@ void OpState::complete() {
   const CompletionQueue::Pushed event = queue_ != nullptr ? announce() : CompletionQueue::Pushed{};
   const bool wake_waiting = waiting_ > 0;
   lock.unlock();
-  settled_.store(true, std::memory_order_release);
+  settled_ = true;
+  if (may_borrow_) loan_->note_done();
+  if (event.loan) event.loan->note_done();
   if (Simulated* simulation = simulated) simulation->completed();
   if (event.wake) queue_->wake();
   if (wake_waiting) completed_.notify_all();
@@ -151,15 +153,36 @@ bool OpState::set_queue(std::shared_ptr<CompletionQueue> queue, uint64_t tag) {
   if (queue_ != nullptr) return false;
   queue_ = std::move(queue);
   tag_ = tag;
-  if (!done_) return true;
+  if (!done_) {
+    may_borrow_ = false;
+    if (loan_) queue_->expect(loan_);
+    return true;
+  }
   const CompletionQueue::Pushed event = announce();
   lock.unlock();
+  if (event.loan) event.loan->note_done();
   if (event.wake) queue_->wake();
   return true;
 }
 
+void OpState::expect_from(const node::Node& node) {
+  if (node.loan() == nullptr) return;
+  if (queue_ != nullptr) return queue_->expect(node.loan());
+  loan_ = node.loan();
+}
+
+bool OpState::spin() const {
+  if (settled_ || forked()) return true;
+  if (loan_) loan_->decline();
+  int64_t timeout_ns = rt::Spinner::kSpin;
+  return set_in_a_moment(settled_, timeout_ns);
+}
+
 bool OpState::wait(int64_t timeout_ns) {
-  if (settled_ || forked() || set_in_a_moment(settled_, timeout_ns)) return true;
+  if (settled_ || forked()) return true;
+  const bool may_borrow = loan_ != nullptr && timeout_ns != 0 && rt::Loan::can_borrow();
+  if (may_borrow) may_borrow_ = true;
+  if (set_in_a_moment(settled_, timeout_ns, may_borrow ? loan_.get() : nullptr)) return true;
   std::unique_lock lock(mutex_);
   return wait(lock, timeout_ns);
 }

@@ -144,7 +144,7 @@ class OpState {
   void complete();
   bool wait(int64_t timeout_ns);
   bool done() const;
-  bool spin() const { return forked() || set_in_a_moment(settled_, rt::Spinner::kSpin); }
+  bool spin() const;
   // False if it has a queue already.
   bool set_queue(std::shared_ptr<CompletionQueue> queue, uint64_t tag);
   // True in a forked child. There a pending operation has failed, and the lock is never taken.
@@ -173,6 +173,8 @@ class OpState {
   void set_handle(aspen_op_t* handle) { handle_ = handle; }
   // Requires: before the engine starts.
   void set_owner(const std::shared_ptr<NodeHandle>& node) { owner_ = node; }
+  // A thread that waits for it may run that engine. Requires: before the engine starts.
+  void expect_from(const node::Node& node);
   const std::weak_ptr<NodeHandle>& owner() const { return owner_; }
   // How to cancel it; runs at most once, and at once when a cancel came first.
   void set_cancel(std::move_only_function<void()> cancel);
@@ -215,9 +217,11 @@ class OpState {
   std::atomic<Sight> sight_ = Sight::seen;
   std::atomic<bool> abandoned_ = false;
   Undo undo_;
-  std::atomic<bool> settled_ = false;  // done, and its event is in the queue: known without the lock
-  uint64_t event_ = 0;                 // its number in the queue
-  size_t waiting_ = 0;                 // threads in wait()
+  std::atomic<bool> settled_ = false;     // done, and its event is in the queue: known without the lock
+  uint64_t event_ = 0;                    // its number in the queue
+  size_t waiting_ = 0;                    // threads in wait()
+  std::shared_ptr<rt::Loan> loan_;        // unless it began with a queue
+  std::atomic<bool> may_borrow_ = false;  // a thread that waits for it
   bool cancel_requested_ = false;
   std::move_only_function<void()> cancel_;
   OpResult result_;

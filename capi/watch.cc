@@ -182,6 +182,7 @@ int32_t aspen_watch_next_within(aspen_watch_t* watch, int64_t timeout_ns, aspen_
     fail_read(*state, valid.error(), *watch->closed, watch->handle.uniform_endings);
     return ASPEN_OK;
   }
+  state->expect_from(*node->node);
   std::unique_ptr<Reads::FollowUp> follow_up;
   if (Reads::FollowUp::is_needed(timeout_ns)) {
     follow_up = std::make_unique<Reads::FollowUp>();

@@ -82,6 +82,10 @@ def grpc_rpc(load: Command, in_flight: int, trial: Trial, *, tls: bool) -> Resul
     )
 
 
+def with_work(program: list[str], work: str) -> list[str]:
+    return [*program, work]
+
+
 def with_body(size: int, load: Command) -> Command:
     return lambda work: ["env", f"BODY_BYTES={size}", *load(work)]
 
@@ -104,6 +108,10 @@ def rpc_rows(arguments: argparse.Namespace) -> list[Row]:
             f"{peer} without TLS": partial(theirs, tls=False),
         }
         goals = [Goal(f"{peer} with TLS", at_least=ratio), Goal(f"{peer} without TLS")]
+        if in_flight == 1:
+            net_load = [f"{arguments.peers}/venv/bin/python", f"{ROOT}/bench/python/net_load.py"]
+            systems["net-mesh"] = partial(aspen_rpc, partial(with_work, net_load), in_flight)
+            goals.append(Goal("net-mesh", at_least=1.5))
         rows.append(Row(f"RPC, {title}", systems, goals))
     return rows
 

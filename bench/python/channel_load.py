@@ -25,7 +25,7 @@ def messages() -> Iterator[bytes]:
             yield UNTIMED
 
 
-def paced(rate: int) -> Iterator[bytes]:
+def paced(rate: int, *, singly: bool) -> Iterator[bytes]:
     """The same messages, on the schedule that bench/vs_nats describes."""
     due, interval, seen, woke = time.time_ns(), 10**9 // rate, 0, 0
     while True:
@@ -34,7 +34,7 @@ def paced(rate: int) -> Iterator[bytes]:
             if due > seen:
                 seen = time.time_ns()
                 while due > seen:
-                    time.sleep(0.001)
+                    time.sleep((due - seen) / 1e9 if singly else 0.001)
                     woke = seen = time.time_ns()
             yield UNTIMED if place else b"%0128d" % max(due, woke)
 
@@ -145,6 +145,7 @@ if __name__ == "__main__":
     parser.add_argument("--target", help="what that publisher printed")
     parser.add_argument("--number", type=int, default=0, help="of this subscriber")
     parser.add_argument("--rate", type=int, default=0, help="messages per second; 0: as many as possible")
+    parser.add_argument("--singly", action="store_true", help="at a rate, sleep before each message")
     given = parser.parse_args()
-    given.messages = paced(given.rate) if given.rate else messages()
+    given.messages = paced(given.rate, singly=given.singly) if given.rate else messages()
     systems[given.system](given)

@@ -139,6 +139,7 @@ std::optional<ModuleCompletion> ModuleCall::admit() {
                                  handle_->get().kind->name)});
   } else {
     completion.state->set_owner(node_);
+    completion.state->expect_from(*node_->node);
     if (undo_) completion.state->set_undo(std::move(undo_));
     return completion;
   }
@@ -153,7 +154,7 @@ void ModuleCall::enqueue(const std::shared_ptr<OpState>& shared, std::unique_ptr
     operation = Reads::wrap(handle_->reads(), *stream_, shared, std::move(operation), std::move(follow_up_));
   // Nothing answers these, so polling would not make the next one come sooner.
   const bool one_way = traits_.waits || std::string_view(traits_.name).starts_with("channel_publish");
-  if (!one_way) rt::note_exchange();
+  if (!one_way) rt::note_own_request();
   operation->essential = traits_.essential;
   operation->reads_items = traits_.waits;
   if (handle_ != nullptr && object_.view().empty()) object_.append(handle_->get().object);

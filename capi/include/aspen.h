@@ -184,8 +184,8 @@ ASPEN_API const char* aspen_limit_name(int32_t limit);
 
 enum { ASPEN_LOG_DEBUG = 0, ASPEN_LOG_INFO = 1, ASPEN_LOG_WARN = 2, ASPEN_LOG_ERROR = 3, ASPEN_LOG_OFF = 4 };
 
-/* Called from engine threads, one line at a time; must not call back into the library and must not block.
- * `line` is not NUL-terminated. */
+/* Called from engine threads, or from a thread in aspen_op_wait or aspen_cq_wait, one line at a time; must
+ * not call back into the library and must not block. `line` is not NUL-terminated. */
 typedef void (*aspen_log_fn)(int32_t level, const char* line, size_t line_size, void* context);
 /* Process-wide. NULL drops all lines. Until the first call, lines about lost data go to standard error. When
  * it returns, the former function is not running. */

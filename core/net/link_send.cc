@@ -246,7 +246,7 @@ ngtcp2_ssize Link::write_stream(std::span<uint8_t> out, ngtcp2_path_storage& pat
   if (taken >= 0) {
     auto bytes = static_cast<size_t>(taken);
     stream->out.take(bytes);
-    if (std::exchange(peer_spoke_last_, false)) rt::note_exchange();
+    if (std::exchange(peer_spoke_last_, false)) rt::note_own_answer();
     if (stream->became_writable()) stream_ready(*stream);
     if ((flags & NGTCP2_WRITE_STREAM_FLAG_FIN) != 0 && bytes == offered) stream->finish_sent = true;
     // A stream that fills packet after packet must not keep the others from theirs.

@@ -46,8 +46,10 @@ class SystemThread final : public EngineThread {
   }
   ProgramMachine::Ways machine_ways() override {
     constexpr DurationNs kPatience = 2 * kSecond;
+    loop_.loan()->forbid();
     return {[this](std::move_only_function<void()> work) { loop_.post(std::move(work)); }, kPatience};
   }
+  std::shared_ptr<rt::Loan> loan() const override { return loop_.loan(); }
 
  private:
   void post(std::invocable auto work) {

@@ -36,6 +36,8 @@ class EngineThread {
   virtual void run(StoreDoor& door, StoreDoor::Work work) = 0;
   virtual void cancel(StoreDoor& door, Node::OperationId id) = 0;
   virtual ProgramMachine::Ways machine_ways() = 0;
+  // Null if no other thread may run the engine.
+  virtual std::shared_ptr<rt::Loan> loan() const { return nullptr; }
 };
 
 }  // namespace aspen::node

@@ -50,7 +50,10 @@ constexpr bool kMayWaitForEver = std::is_same_v<F, KeepBody>;
 }  // namespace
 
 Node::Node(std::unique_ptr<EngineThread> own, EngineThread& thread, std::string store)
-    : own_thread_(std::move(own)), thread_(thread), door_(thread.add_door(std::move(store))) {}
+    : own_thread_(std::move(own)),
+      thread_(thread),
+      door_(thread.add_door(std::move(store))),
+      loan_(thread.loan()) {}
 
 Node::~Node() = default;
 

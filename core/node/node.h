@@ -163,6 +163,8 @@ class Node {
   void post(std::invocable<module::ModuleSet&> auto work) {
     post_to_store([work = std::move(work)](const StoreClient& store) mutable { work(*store.modules); });
   }
+  // For a thread that waits for an operation. It may be null.
+  const std::shared_ptr<rt::Loan>& loan() const { return loan_; }
   // Ends an operation early; one that has completed is not affected.
   void cancel(OperationId id);
   // Leaves in order: hands leadership on, ends all operations, tells the peers, flushes. Later requests
@@ -190,6 +192,7 @@ class Node {
   const std::unique_ptr<EngineThread> own_thread_;  // null for a named store
   EngineThread& thread_;
   StoreDoor& door_;  // the thread's
+  const std::shared_ptr<rt::Loan> loan_;
 };
 
 }  // namespace aspen::node

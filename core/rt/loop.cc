@@ -1,7 +1,6 @@
 #include "core/rt/loop.h"
 
 #include <sys/epoll.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -17,6 +16,7 @@ namespace aspen::rt {
 namespace {
 
 constexpr int kEventsMax = 64;
+constexpr int kLooksPerYield = 4;
 constexpr long kEpollPwait2 = 441;  // on every architecture; glibc has the function only from 2.35 on
 
 // Descriptors run out only when the process as a whole is misconfigured; nothing can be opened then.
@@ -62,13 +62,10 @@ void FdWatch::set_events(uint32_t events) {
 Loop::Loop(Env& env)
     : executor_(env),
       epoll_fd_(check_fd(open_private([] { return epoll_create1(EPOLL_CLOEXEC); }), "epoll_create1")),
-      wake_fd_(check_fd(open_private([] { return eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK); }), "eventfd")) {
+      loan_(std::make_shared<Loan>(*this)) {
   executor_.watch_steps();
-  wake_.emplace(*this, wake_fd_, EPOLLIN, [this](uint32_t) {
-    uint64_t count;
-    while (::read(wake_fd_, &count, sizeof count) < 0 && errno == EINTR) {
-    }
-  });
+  // Each write is an edge, so nobody has to read it.
+  wake_.emplace(*this, loan_->wake_fd_, EPOLLIN | EPOLLET, [](uint32_t) {});
 }
 
 Loop::~Loop() {
@@ -77,7 +74,6 @@ Loop::~Loop() {
     while (posted != nullptr) delete std::exchange(posted, posted->next);
   }
   wake_.reset();
-  close_private(wake_fd_);
   close_private(epoll_fd_);
 }
 
@@ -85,12 +81,7 @@ void Loop::push(Posted* posted) {
   posted->next = posted_.load(std::memory_order_relaxed);
   while (!posted_.compare_exchange_weak(posted->next, posted)) {
   }
-  // Pairs with poll(): either the loop sees the push before it sleeps, or we see that it sleeps.
-  if (asleep_.load() && asleep_.exchange(false) && !ASPEN_MUTANT("rt-post-wakes-nobody")) {
-    uint64_t one = 1;
-    while (::write(wake_fd_, &one, sizeof one) < 0 && errno == EINTR) {
-    }
-  }
+  if (!ASPEN_MUTANT("rt-post-wakes-nobody")) loan_->wake();
 }
 
 void Loop::stop() {
@@ -121,19 +112,19 @@ void Loop::run_posted() {
 }
 
 // Waits for descriptors or the door until `until`; 0 only looks.
-void Loop::poll(TimeNs until) {
+void Loop::poll(TimeNs until, const std::atomic<bool>* done) {
   DurationNs duration = 0;
   if (until != 0) {
-    asleep_.store(true);
+    loan_->asleep_.store(true);
     TimeNs now = executor_.env().now();
-    if (posted_.load() == nullptr && until > now) {
+    if (posted_.load() == nullptr && until > now && (done == nullptr || !done->load())) {
       // Sleeping longer than an hour at once gains nothing; kNever needs no case of its own.
       duration = std::min<DurationNs>(until - now, 3600 * kSecond);
     }
   }
   epoll_event events[kEventsMax];
   int n = wait_for_events(epoll_fd_, events, duration);
-  asleep_.store(false, std::memory_order_relaxed);
+  loan_->asleep_.store(false, std::memory_order_relaxed);
   if (n < 0 && errno == EINTR) n = 0;
   check_fd(n, "epoll_pwait2");
   for (int i = 0; i < n; ++i) due_.push_back({static_cast<FdWatch*>(events[i].data.ptr), events[i].events});
@@ -149,35 +140,66 @@ void Loop::dispatch() {
   due_.clear();
 }
 
-bool Loop::spin_for_input() {
+bool Loop::spin_for_input(Spinner& spinner, DurationNs longest, const std::atomic<bool>* done) {
   // The first look is only at the door: without a spin, the wait that follows reports descriptors.
-  auto has_input = [this, first = true]() mutable {
-    if (posted_.load(std::memory_order_relaxed) != nullptr) return true;
-    if (!std::exchange(first, false)) poll(0);
+  auto has_input = [this, done, first = true]() mutable {
+    if (posted_.load(std::memory_order_relaxed) != nullptr || (done != nullptr && done->load())) return true;
+    // A look costs a third of the yield between two of them.
+    for (int looks = std::exchange(first, false) ? 0 : kLooksPerYield; looks > 0 && due_.empty(); --looks)
+      poll(0);
     return !due_.empty();
   };
-  // A timer is late by at most kSpin.
-  return spinner_.spin(has_input, std::max(executor_.next_timer() - executor_.now(), Spinner::kSpin));
+  return spinner.spin(has_input, longest);
+}
+
+bool Loop::round(bool is_busy, TimeNs until, const std::atomic<bool>* done) {
+  // The clock costs as much as a short turn, so short turns share a time, as the steps of a long one do.
+  bool old = executor_.steps() >= kStepsOfOneTime && !ASPEN_MUTANT("rt-loop-time-stands");
+  if (old) executor_.read_clock();
+  if (!is_busy || !due_.empty() || executor_.now() - polled_ >= kPollInterval) {
+    if (due_.empty()) poll(is_busy ? 0 : until, done);
+    executor_.read_clock();
+    polled_ = executor_.now();
+    dispatch();
+  }
+  run_posted();
+  return executor_.same_time_turn();
 }
 
 void Loop::run() {
   stop_ = false;
-  TimeNs polled = 0;
+  polled_ = 0;
   executor_.read_clock();
   for (bool more = true; !stop_;) {
-    // The clock costs as much as a short turn, so short turns share a time, as the steps of a long one do.
-    bool old = executor_.steps() >= kStepsOfOneTime && !ASPEN_MUTANT("rt-loop-time-stands");
-    if (old) executor_.read_clock();
-    if (!more && std::exchange(had_input_, false)) more = spin_for_input();
-    if (!more || !due_.empty() || executor_.now() - polled >= kPollInterval) {
-      if (due_.empty()) poll(more ? 0 : executor_.next_timer());
+    if (!more && loan_->lend()) {
       executor_.read_clock();
-      polled = executor_.now();
-      dispatch();
+      more = true;
+      continue;
     }
-    run_posted();
-    more = executor_.same_time_turn();
+    if (!more && std::exchange(had_input_, false))  // a timer is late by at most kSpin
+      more = spin_for_input(spinner_, std::max(executor_.next_timer() - executor_.now(), Spinner::kSpin));
+    more = round(more, executor_.next_timer());
   }
+}
+
+bool Loop::run_until(const std::atomic<bool>& done, DurationNs longest, Spinner& spinner) noexcept {
+  const bool has_asked = take_own_request();
+  TimeNs end = executor_.now() + longest;
+  bool more = posted_.load(std::memory_order_relaxed) != nullptr;
+  while (!stop_ && executor_.now() < end && loan_->extend(executor_.now(), executor_.now())) {
+    if (done.load()) {
+      if (!more) return true;
+      end = std::min(end, executor_.now() + (Loan::kAwayMax / 10));  // to send what the turn has left
+    }
+    if (!more && std::exchange(had_input_, false)) {
+      // After an answer, only a caller in a loop sends its next request this soon.
+      more = take_own_answer() && !has_asked ? spin_for_input(answer_spinner_, Spinner::kSpin / 3, &done)
+                                             : spin_for_input(spinner, Spinner::kSpin, &done);
+    }
+    if (!more && !loan_->extend(executor_.now(), end)) break;
+    more = round(more, std::min(end, executor_.next_timer()), &done);
+  }
+  return false;
 }
 
 }  // namespace aspen::rt

@@ -15,17 +15,20 @@
 // it.
 //
 // Lifetime: the loop outlives whoever posts to it, every FdWatch, and what uses its executor.
-// Thread safety: post() and stop() from any thread; everything else from the thread in run(), or before it.
+// Thread safety: post() and stop() from any thread; everything else from the thread in run(), or before it. A
+// thread that has borrowed the loop (loan.h) takes that one's place.
 #pragma once
 
 #include <atomic>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <vector>
 
 #include "core/base/error.h"
 #include "core/rt/executor.h"
 #include "core/rt/frame_cache.h"
+#include "core/rt/loan.h"
 #include "core/rt/spinner.h"
 
 namespace aspen::rt {
@@ -59,6 +62,8 @@ class Loop {
   Loop& operator=(const Loop&) = delete;
 
   Executor& executor() { return executor_; }
+  // Through it, other threads may run the loop for run().
+  const std::shared_ptr<Loan>& loan() const { return loan_; }
   // Until stop(); may be run again.
   void run();
   void stop();
@@ -73,6 +78,7 @@ class Loop {
 
  private:
   friend class FdWatch;
+  friend class Loan;
   struct Posted : HandedOver {
     virtual ~Posted() = default;
     virtual void operator()() = 0;
@@ -92,20 +98,25 @@ class Loop {
   // What was posted, oldest first.
   Posted* take_posted();
   void run_posted();
-  void poll(TimeNs until);
+  void poll(TimeNs until, const std::atomic<bool>* done = nullptr);
   void dispatch();
   // Whether work was posted or a descriptor became ready within a spin.
-  bool spin_for_input();
+  bool spin_for_input(Spinner& spinner, DurationNs longest, const std::atomic<bool>* done = nullptr);
+  // Returns whether the executor has more work. Unless `is_busy`, it first waits for input until `until`.
+  bool round(bool is_busy, TimeNs until, const std::atomic<bool>* done = nullptr);
+  // For a borrower. False if the loop needs its own thread.
+  bool run_until(const std::atomic<bool>& done, DurationNs longest, Spinner& spinner) noexcept;
 
   Executor executor_;
   int epoll_fd_;
-  int wake_fd_;
-  std::optional<FdWatch> wake_;  // stops a sleep: a post writes to wake_fd_
+  const std::shared_ptr<Loan> loan_;
+  std::optional<FdWatch> wake_;  // stops a sleep: see Loan::wake()
   std::atomic<Posted*> posted_{nullptr};
-  std::atomic<bool> asleep_{false};
+  TimeNs polled_ = 0;
   bool stop_ = false;
   bool had_input_ = false;  // posted work or I/O, since the loop was last out of work
   Spinner spinner_;
+  Spinner answer_spinner_;  // of borrowers
   // What epoll reported and was not called back yet, so that a callback may destroy other watches.
   struct Due {
     FdWatch* watch;

@@ -21,17 +21,38 @@ std::atomic<bool> polling_allowed = true;
 // Odd until a thread has seen it. So a batch of requests writes it only once.
 alignas(64) std::atomic<uint64_t> exchanges = 0;
 
+thread_local bool has_asked = false;
+thread_local bool has_answered = false;
+
 uint64_t see_exchanges() {
   uint64_t count = exchanges.load(std::memory_order_relaxed);
   if (count % 2 == 1) exchanges.store(++count, std::memory_order_relaxed);
   return count;
 }
 
-}  // namespace
-
 void note_exchange() {
   const uint64_t count = exchanges.load(std::memory_order_relaxed);
   if (count % 2 == 0) exchanges.store(count + 1, std::memory_order_relaxed);
+}
+
+}  // namespace
+
+void note_own_answer() {
+  has_answered = true;
+  note_exchange();
+}
+
+bool take_own_answer() {
+  return std::exchange(has_answered, false);
+}
+
+void note_own_request() {
+  has_asked = true;
+  note_exchange();
+}
+
+bool take_own_request() {
+  return std::exchange(has_asked, false);
 }
 
 void allow_polling(bool allowed) {

@@ -14,8 +14,12 @@
 
 namespace aspen::rt {
 
-// This process has made a request, or has answered a peer.
-void note_exchange();
+// The calling thread has made a request, or has answered a peer.
+void note_own_request();
+void note_own_answer();
+// Whether it has done so since it last asked.
+bool take_own_request();
+bool take_own_answer();
 // For all threads of the process.
 void allow_polling(bool allowed);
 

@@ -24,7 +24,7 @@ class PollingTest : public testing::Test, public Env {
       const TimeNs next = time_ + (interval_us * kMicrosecond);
       time_ += work_us * kMicrosecond;
       cpu += work_us * kMicrosecond;
-      if (exchanges) note_exchange();
+      if (exchanges) note_own_request();
       polled += spinner_.spin([&] { return time_ >= next; }) ? 1 : 0;
       time_ = std::max(time_, next);
     }
