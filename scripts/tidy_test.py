@@ -59,6 +59,11 @@ class TidyTest(unittest.TestCase):
     def test_a_clean_tree_passes_every_check(self):
         self.assertEqual(self.tidy(), (0, []))
 
+    def test_python_folders_import_only_lower_floors(self):
+        path = "bindings/python/aspen/_base/a.py"
+        self.plant(path, "from .._payload import b\nif TYPE_CHECKING:\n    from .._kv import c\nfrom .._rpc import d\n")
+        self.expect("floors", f"{path}:4: _base imports _rpc, which is not on a lower floor")
+
     def test_searches_in_messages(self):
         searches = {
             "bindings/go/a.go": 'strings.Contains(err.Error(), "disk")',

@@ -142,8 +142,8 @@ if TYPE_CHECKING:
     from ._jobs._job_attempt import JobAttempt, PermanentError, current_job
     from ._jobs._job_calls import JobOptions
     from ._jobs._jobs import Job, Jobs
-    from ._node._keeping import Quota
-    from ._node._keeping import Problem, Verification
+    from ._kv._keeping import Quota
+    from ._kv._keeping import Problem, Verification
     from ._node._placement import Placement, Recovery
     from ._base._keys import KeyRange
     from ._base._run import Items

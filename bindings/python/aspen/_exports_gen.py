@@ -94,7 +94,7 @@ EXPORTS = {
     "aspen._jobs._job_attempt": ["JobAttempt", "PermanentError", "current_job"],
     "aspen._jobs._job_calls": ["JobOptions"],
     "aspen._jobs._jobs": ["Job", "Jobs"],
-    "aspen._node._keeping": ["Quota", "Problem", "Verification"],
+    "aspen._kv._keeping": ["Quota", "Problem", "Verification"],
     "aspen._node._placement": ["Placement", "Recovery"],
     "aspen._base._keys": ["KeyRange"],
     "aspen._base._run": ["Items"],

@@ -82,7 +82,9 @@ def test_health_is_that_of_the_target_or_is_refused(connect):
     plain = aspen.grpc.channel(node)
     Stub(plain).One("")
     targeted, untargeted = map(health_pb2_grpc.HealthStub, (aspen.grpc.channel(node, "test.Text"), plain))
-    assert {targeted.Check(QUESTION).status for _ in range(4)} == {next(targeted.Watch(QUESTION)).status} == {NOT_SERVING}
+    assert (
+        {targeted.Check(QUESTION).status for _ in range(4)} == {next(targeted.Watch(QUESTION)).status} == {NOT_SERVING}
+    )
     assert code_of(lambda: next(untargeted.Watch(QUESTION))) == StatusCode.FAILED_PRECONDITION
     text.stop(None)
     assert code_of(lambda: targeted.Check(QUESTION)) == StatusCode.UNAVAILABLE

@@ -13,7 +13,7 @@ from .._base._calls import Call, Pages, _nothing
 from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
-from .._coord._coord_calls import to_integer
+from .._base._values import to_integer
 from .._payload._codec import decoder, parse
 from .._payload._encoder import to_json
 from .._payload._faults import DecodeError

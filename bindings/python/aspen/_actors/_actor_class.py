@@ -10,7 +10,7 @@ from typing import Any, NamedTuple, TypeVar
 from .._base._arguments import to_name
 from .._base._defaults import defaults_of, to_option
 from .._base._durations import Duration, to_nanoseconds
-from .._coord._coord_calls import to_integer
+from .._base._values import to_integer
 from .._payload._annotations import declares_containers, signature
 from .._payload._codec import decoder, parse
 from .._payload._encoder import to_json

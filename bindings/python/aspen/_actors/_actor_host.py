@@ -17,7 +17,7 @@ from .._base._dispatcher import Dispatcher, Loop, describe
 from .._base._durations import Duration, to_nanoseconds
 from .._base._failure import FailureLog
 from .._base._intake import Intake
-from .._base._lazy import _legacy_formats, asyncio
+from .._base._lazy import asyncio
 from .._base._lifetime import NodeBase
 from .._base._notebook import replacing
 from .._base._pool import Pool
@@ -28,6 +28,7 @@ from .._tracing._interceptors import Operation
 from ..errors import AspenError
 from ._actor_class import ActorClass, actor_class, has_declared_state
 from ._actor_context import ActorContext, Effect, in_actor
+from ._lazy import _legacy_formats
 from ._state import DeclaredFormat, SnapshotFormat
 
 _THREADS_MAX = 1024

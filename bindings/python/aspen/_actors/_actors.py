@@ -11,7 +11,6 @@ from typing import Any, TypeVar, overload
 
 from .._base._dispatcher import Serving
 from .._base._durations import Duration
-from .._base._lazy import _actor_host
 from .._base._namespace import Namespace
 from .._base._run import handler_loop, run, walk
 from .._channels._channels import Headers
@@ -19,6 +18,7 @@ from .._tracing._interceptors import Sending
 from . import _actor_calls
 from ._actor_calls import ActorDeadLetter, ActorInfo, Proxy
 from ._actor_class import Arguments, encode_arguments, kind_of
+from ._lazy import _actor_host
 
 # asyncio module: return Items
 

@@ -10,7 +10,7 @@ from .._base._aio_run import Items, handler_loop, run
 from .._base._dispatcher import AsyncServing
 from .._base._durations import Duration
 from .._base._handles import opening
-from .._base._lazy import _actor_host
+from ._lazy import _actor_host
 from .._base._namespace import Namespace
 from .._channels._channels import Headers
 from .._tracing._interceptors import Sending

@@ -13,7 +13,7 @@ from .._base._calls import Call, Pages
 from .._base._durations import Duration, to_nanoseconds
 from .._base._lifetime import NodeBase
 from .._base._listing import Listing
-from .._coord._coord_calls import to_integer
+from .._base._values import to_integer
 from .._daemons._daemon_event import refuse_in_daemon
 
 Action = Literal["evict", "restart", "cutover", "abort", "accept", "quarantine", "freeze", "thaw", "operators"]

@@ -16,6 +16,7 @@ from .._exports_gen import EXPORTS
 
 _unpublished = dict(EXPORTS)
 _under_way: list[str] = []
+_lazy_modules: list[LazyModule] = []
 
 
 def load(name: str) -> ModuleType:
@@ -38,9 +39,8 @@ def load_all() -> None:
     for name in ("aspen.aio", *EXPORTS):
         if name not in _native.modules:
             load(name)
-    for lazy in vars(load("aspen._base._lazy")).values():
-        if isinstance(lazy, LazyModule):
-            lazy._load()
+    for lazy in _lazy_modules:  # it may grow meanwhile
+        lazy._load()
 
 
 def public_value(name: str) -> Any:
@@ -89,6 +89,7 @@ class LazyModule:
 
     def __init__(self, name: str) -> None:
         self._module_name = name
+        _lazy_modules.append(self)
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("__"):  # a tool that inspects every object must not start an import

@@ -21,6 +21,14 @@ def to_count(value: int | None, what: str, least: int = 1) -> int:
     return value
 
 
+def to_integer(value: int, what: str, low: int = 1, high: int = 2**32 - 1) -> int:
+    if not isinstance(value, int) or isinstance(value, bool):
+        raise TypeError(f"{what} is {type(value).__name__}; it must be int")
+    if not low <= value <= high:
+        raise InvalidArgument(f"{what} is {value}; it must be {low} to {high}")
+    return value
+
+
 def to_positive(value: int, what: str) -> int:
     return to_count(to_number(value, what), what)
 

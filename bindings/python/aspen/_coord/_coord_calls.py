@@ -20,6 +20,7 @@ from .._base._lifetime import NodeBase
 from .._base._origin import number_task
 from .._base._reader import Source
 from .._base._types import Bytes
+from .._base._values import to_integer
 from ..errors import AspenError, Fenced, InvalidArgument
 
 Submit = Callable[[_native.Queue | None, int], _native.Op]
@@ -34,14 +35,6 @@ class Leader:
 
     value: bytes
     token: int
-
-
-def to_integer(value: int, what: str, low: int = 1, high: int = 2**32 - 1) -> int:
-    if not isinstance(value, int) or isinstance(value, bool):
-        raise TypeError(f"{what} is {type(value).__name__}; it must be int")
-    if not low <= value <= high:
-        raise InvalidArgument(f"{what} is {value}; it must be {low} to {high}")
-    return value
 
 
 def _to_leader(row: tuple[bytes, int]) -> Leader | None:

@@ -33,7 +33,7 @@ from .._base._notebook import replacing
 from .._base._pool import Pool
 from .._base._run import run
 from .._base._types import Bytes
-from .._coord._coord_calls import to_integer
+from .._base._values import to_integer
 from .._tracing import _deferred
 from .._tracing._interceptors import Operation
 from ..errors import AspenError, Cancelled

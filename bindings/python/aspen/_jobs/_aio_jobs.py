@@ -15,7 +15,7 @@ from .._base._arguments import to_name
 from .._base._defaults import to_option
 from .._base._durations import Duration
 from .._base._handles import opening
-from .._base._lazy import _flow_base, _flow_steps, _job_worker
+from ._lazy import _flow_base, _flow_steps, _job_worker
 from .._base._namespace import Namespace
 from .._base._party import Party
 from .._base._types import Bytes

@@ -15,7 +15,6 @@ from .._base._arguments import to_name
 from .._base._callables import Loop, require_plain
 from .._base._defaults import defaults_of, to_option
 from .._base._durations import Duration, to_delay_ns
-from .._base._lazy import _inference
 from .._base._values import from_unix_ms
 from .._payload._codec import reply_reader
 from .._payload._handlers import StepType, parameter_type
@@ -25,6 +24,7 @@ from ._flow_handlers import Handlers
 from ._flow_steps import Step, StepPolicy
 from ._job_attempt import JobAttempt, Request
 from ._job_calls import JobBase, SubmitOptions, decode, encode, submitted
+from ._lazy import _inference
 
 Compensation = Callable[[Any], object]
 

@@ -13,12 +13,12 @@ from typing import Any
 from .. import _native
 from .._base._callables import awaited
 from .._base._defaults import warn_of_conflict
-from .._base._lazy import _inference
 from ._flow_base import FlowBase
 from ._flow_commands import Action, Command, Outcome
 from ._flow_loop import Scope, WrappedLoop, scope
 from ._flow_timers import Timer, Timers
 from ._job_attempt import Suspended
+from ._lazy import _inference
 
 # A function that polls with `sleep(0)` counts as blocked after so many iterations of the loop.
 _ITERATIONS_MAX = 100_000

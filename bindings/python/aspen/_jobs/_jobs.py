@@ -16,7 +16,6 @@ from .._api_gen import HookInfo, JobEvent, JobFailure, JobInfo, JobKindInfo, Job
 from .._base._arguments import to_name
 from .._base._defaults import to_option
 from .._base._durations import Duration
-from .._base._lazy import _flow, _flow_base, _flow_steps, _job_worker
 from .._base._namespace import Namespace
 from .._base._party import Party
 from .._base._run import handler_loop, run, walk
@@ -27,6 +26,7 @@ from .._tracing._interceptors import Sending
 from ..errors import InvalidArgument
 from . import _job_calls
 from ._job_calls import JobBase, JobListing, JobOptions, SubmitOptions, decode, encode, known, to_event
+from ._lazy import _flow, _flow_base, _flow_steps, _job_worker
 
 T = TypeVar("T")
 

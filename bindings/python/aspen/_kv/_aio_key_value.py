@@ -11,10 +11,8 @@ from .._base._durations import Duration
 from .._base._fence import UNFENCED, Fence, given_fence
 from .._base._namespace import Namespace
 from .._base._types import BatchResult, Bytes, CasResult, DeleteResult, Entry, Expectation, PutResult
-from .._node import _keeping
-from .._node._keeping import Quota
 from ..tuple import Item
-from . import _batch, _directory, _index, _leases
+from . import _batch, _directory, _index, _keeping, _leases
 from ._aio_lease import Lease
 from ._aio_transaction import Branch, Transaction, open_branch, transact
 from ._aio_watch import Watch
@@ -22,6 +20,7 @@ from ._changes import watch_call
 from ._directory import Directory, Path
 from ._draft import ATTEMPTS, fenced
 from ._index import IndexEntry, IndexInfo
+from ._keeping import Quota
 from ._leases import LeaseInfo
 
 T = TypeVar("T")

@@ -16,14 +16,13 @@ from .._base._fence import UNFENCED, Fence, given_fence
 from .._base._namespace import Namespace
 from .._base._run import Items, run, walk
 from .._base._types import BatchResult, Bytes, CasResult, DeleteResult, Entry, Expectation, PutResult
-from .._node import _keeping
-from .._node._keeping import Quota
 from ..tuple import Item
-from . import _batch, _directory, _index, _leases
+from . import _batch, _directory, _index, _keeping, _leases
 from ._changes import watch_call
 from ._directory import Directory, Path
 from ._draft import ATTEMPTS, fenced
 from ._index import IndexEntry, IndexInfo
+from ._keeping import Quota
 from ._lease import Lease
 from ._leases import LeaseInfo
 from ._transaction import Branch, Transaction, open_branch, transact

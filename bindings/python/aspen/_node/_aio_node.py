@@ -18,11 +18,12 @@ from .._daemons._aio_supervision import hand_over
 from .._groups._aio_group import Group, open_group
 from .._groups._aio_group_worker import ended
 from .._groups._machine import StateMachine
+from .._kv import _keeping
+from .._kv._keeping import Verification
 from .._stores._aio_partitions import Partitioning
-from . import _keeping, _placement
+from . import _placement
 from ._aio_maintenance import Maintenance
 from ._aio_messaging import Messaging
-from ._keeping import Verification
 from ._opening import as_node, relays
 from ._placement import Placement, Recovery
 

@@ -20,8 +20,8 @@ from .._monitor import _inspector, _monitor
 from .._monitor._inspector import Activity
 from .._monitor._monitor import Finding, Health
 from .._rpc._rpc_node import RpcMethods
-from .._tracing._intercepting import Intercepting
 from .._wasm._wasm import Wasm
+from ._intercepting import Intercepting
 
 
 class Messaging(Buses, EventLogs, Intercepting, PubSub, RpcMethods):

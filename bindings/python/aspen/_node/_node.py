@@ -24,8 +24,9 @@ from .._groups._group import Group, open_group
 from .._groups._group_worker import ended
 from .._groups._machine import StateMachine
 from .._stores._partitions import Partitioning
-from . import _keeping, _placement
-from ._keeping import Verification
+from .._kv import _keeping
+from . import _placement
+from .._kv._keeping import Verification
 from ._maintenance import Maintenance
 from ._messaging import Messaging
 from ._opening import as_node, relays

@@ -10,13 +10,15 @@ from .._base._aio_run import Items, handler_loop, run, wait_for
 from .._base._dispatcher import AsyncServing, describe
 from .._base._durations import Duration, to_nanoseconds, to_optional_seconds
 from .._base._handles import AsyncHandle, opening
-from .._base._lazy import _job_worker
 from .._base._lifetime import ExcType, NodeBase, Traceback
 from .._base._types import Bytes
 from .._payload._codec import is_permanent
 from .._tracing._interceptors import Sending
 from . import _queue_calls, _queue_worker
 from ._queue_calls import DeadLetter, Headers, ItemBase, PeekedItem, QueueBase, QueueInfo
+
+if TYPE_CHECKING:
+    from .._jobs import _job_worker
 
 
 class QueueItem(ItemBase):

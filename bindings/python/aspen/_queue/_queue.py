@@ -12,7 +12,6 @@ from .. import _native
 from .._base._dispatcher import Serving, describe
 from .._base._durations import Duration, to_nanoseconds, to_optional_seconds
 from .._base._handles import Handle
-from .._base._lazy import _job_worker
 from .._base._lifetime import ExcType, NodeBase, Traceback
 from .._base._run import handler_loop, run, wait_for, walk
 from .._base._types import Bytes
@@ -20,6 +19,9 @@ from .._payload._codec import is_permanent
 from .._tracing._interceptors import Sending
 from . import _queue_calls, _queue_worker
 from ._queue_calls import DeadLetter, Headers, ItemBase, PeekedItem, QueueBase, QueueInfo
+
+if TYPE_CHECKING:
+    from .._jobs import _job_worker
 
 
 class QueueItem(ItemBase):

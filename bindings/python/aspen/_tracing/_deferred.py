@@ -10,15 +10,17 @@ import inspect
 import threading
 import weakref
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterator
-from typing import Any, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Self, TypeVar
 
 from .._base._arguments import to_headers
 from .._base._callables import awaited
 from .._base._lifetime import ExcType, NodeBase, Traceback
 from .._base._reader import Source
-from .._rpc._rpc_options import CallOptions
 from ..errors import Cancelled
 from ._interceptors import Interception, Operation
+
+if TYPE_CHECKING:
+    from .._rpc._rpc_options import CallOptions
 
 S = TypeVar("S", bound=Source[Any])
 

@@ -15,7 +15,7 @@ from .._base._durations import Duration, to_nanoseconds
 from .._base._lazy import pathlib
 from .._base._lifetime import NodeBase
 from .._base._namespace import Namespace
-from .._coord._coord_calls import to_integer
+from .._base._values import to_integer
 from .._jobs._job_calls import decode, encode
 from .._queue._queue_calls import _positive
 from ..errors import InvalidArgument

@@ -12,11 +12,13 @@ from grpc import StatusCode
 
 from .. import _native
 from .._base._calls import Call
-from .._base._lazy import _grpc_peer
+from .._base._loading import LazyModule
 from .._rpc._rpc_context import CallContext, StatusError
 from ._mapping import CALLER_ADDRESS, Failure, Metadatum, Pairs, to_metadata, to_reply_headers
 from ._options import Settings
 from ._rpc import EOF, run_callback
+
+_peer = LazyModule("aspen.grpc.legacy._peer")
 
 _NO_DEADLINE_SECONDS = 1e9  # the callers' "no deadline" is a timeout of centuries
 _IDENTITY_KEY = "aspen_node_id"
@@ -109,7 +111,8 @@ class BaseContext:
     def peer(self) -> str:
         if address := self._exchange.call.headers.get(CALLER_ADDRESS):
             return "ipv6:" + quote(address, safe=":") if address.startswith("[") else f"ipv4:{address}"
-        return _grpc_peer.NodePeer(f"aspen:{self._exchange.call.caller}")
+        peer: str = _peer.NodePeer(f"aspen:{self._exchange.call.caller}")
+        return peer
 
     def peer_identities(self) -> Iterable[bytes]:
         return [self._exchange.call.caller.encode()]

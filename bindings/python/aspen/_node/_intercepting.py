@@ -7,7 +7,7 @@ from contextlib import AbstractContextManager, nullcontext
 from .._base._lifetime import NodeBase
 from .._channels._channels import Message
 from .._queue._queue_calls import ItemBase
-from ._interceptors import Interception, Interceptor, Operation
+from .._tracing._interceptors import Interception, Interceptor, Operation
 
 _NOT_INTERCEPTED = nullcontext()
 
