@@ -2,6 +2,8 @@
 
 usage: observe.py grpc|aspen blocking|asyncio
 """
+# Only the test installs the packages of requirements.txt.
+# mypy: disable-error-code="import-not-found, import-untyped"
 
 import asyncio
 import json
@@ -31,8 +33,13 @@ from py_grpc_prometheus.prometheus_server_interceptor import PromServerIntercept
 from service import CALLER_ENDINGS, HANDLER_ENDINGS, NAME, SHAPES, THREADS, handler, seen
 
 ON_ASPEN = sys.argv[1] == "aspen"
-CHECKING = [("grpc.enable_http_proxy", 0), ("grpc.service_config", json.dumps(
-    {"loadBalancingConfig": [{"round_robin": {}}], "healthCheckConfig": {"serviceName": ""}}))]
+CHECKING = [
+    ("grpc.enable_http_proxy", 0),
+    (
+        "grpc.service_config",
+        json.dumps({"loadBalancingConfig": [{"round_robin": {}}], "healthCheckConfig": {"serviceName": ""}}),
+    ),
+]
 NOT_HEALTH = filters.negate(filters.health_check())  # the interceptor cannot wrap its Watch, also on gRPC
 spans, tracing, metrics = InMemorySpanExporter(), TracerProvider(), CollectorRegistry()
 tracing.add_span_processor(SimpleSpanProcessor(spans))
@@ -115,7 +122,11 @@ def observe(connect: Callable[[], Any], set_health: Callable[[int], object], sto
     ended, cut = start(channel, "One", "slow"), start(channel, "Down", "stopped cancel")
     time.sleep(0.2)
     stop(1)
-    seen["calls at a stop"] = [outcome(ended, "One"), outcome(cut, "Down"), outcome(start(channel, "One", "late"), "One")]
+    seen["calls at a stop"] = [
+        outcome(ended, "One"),
+        outcome(cut, "Down"),
+        outcome(start(channel, "One", "late"), "One"),
+    ]
 
 
 def connector(server: Any, node: Any) -> Callable[[], Any]:
@@ -156,7 +167,6 @@ async def run_asyncio(client: Any) -> None:
 
 if __name__ == "__main__":
     logging.disable(logging.CRITICAL)
-    sys.excepthook = lambda *error: (sys.__excepthook__(*error), os._exit(1))
     caller = aspen.connect() if ON_ASPEN else None
     if sys.argv[2] == "blocking":
         run_blocking(caller)

@@ -43,7 +43,7 @@ def blocking(request: bytes, context: Any) -> bytes:
     ending = request.decode().split()[-1]
     plain_ending(context, ending)
     if ending.startswith("abort"):
-        with contextlib.suppress(Exception if ending == "abort_caught" else ()):
+        with contextlib.suppress(*[Exception] * (ending == "abort_caught")):
             context.abort(grpc.StatusCode.OK if ending == "abort_ok" else grpc.StatusCode.ABORTED, "no")
     if ending in CALLER_ENDINGS:
         ended = threading.Event()
@@ -62,7 +62,7 @@ async def awaiting(request: bytes, context: Any) -> bytes:
     ending = request.decode().split()[-1]
     plain_ending(context, ending)
     if ending.startswith("abort"):
-        with contextlib.suppress(Exception if ending == "abort_caught" else ()):
+        with contextlib.suppress(*[Exception] * (ending == "abort_caught")):
             await context.abort(grpc.StatusCode.OK if ending == "abort_ok" else grpc.StatusCode.ABORTED, "no")
     try:
         await asyncio.sleep(10 if ending in CALLER_ENDINGS else 0.5 if ending == "slow" else 0)
@@ -94,5 +94,7 @@ def handler(is_async: bool) -> Any:
         if is_async
         else (blocking, down, lambda many, at: blocking(next(many), at), lambda many, at: down(next(many), at))
     )
-    made = (getattr(grpc, f"{shape}_rpc_method_handler")(one) for shape, one in zip(SHAPES.values(), methods, strict=True))
+    made = (
+        getattr(grpc, f"{shape}_rpc_method_handler")(one) for shape, one in zip(SHAPES.values(), methods, strict=True)
+    )
     return grpc.method_handlers_generic_handler(NAME, dict(zip(SHAPES, made, strict=True)))

@@ -172,7 +172,7 @@ function toHandler(spec, options) {
 
 /**
  * Runs a unary method on behalf of another call, without interceptors and without an effect on that call's reply.
- * @type {(spec: MethodImplSpec) => (request: object, call: aspen.CallContext) => Promise<Message>}
+ * @type {(spec: MethodImplSpec) => (request: Record<string, unknown>, call: aspen.CallContext) => Promise<Message>}
  */
 const toLocalCall = (spec) => async (request, call) => {
   const wire = wireOf(spec.method, {});

@@ -13,7 +13,7 @@ const NOT_SERVING = 2;
  * Returns a wrapper for the handlers of `service`. They then decline a call that asks for a server that is serving, unless
  * this one is.
  * @param {string} service
- * @param {(request: object, call: aspen.CallContext) => Promise<any>} check
+ * @param {(request: Record<string, unknown>, call: aspen.CallContext) => Promise<any>} check
  * @returns {(handler: aspen.Handler) => aspen.Handler}
  */
 function whileServing(service, check) {
