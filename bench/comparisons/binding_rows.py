@@ -19,6 +19,7 @@ Command = Callable[[str], list[str]]  # of a load, given its work: serve, call o
 WORK = Path(demo_support.WORK)
 PYTHON, NODE_PACKAGE = f"{WORK}/venv/bin/python", f"{WORK}/node/node_modules/aspen"
 GO_LOAD = f"{ROOT}/bench/go/binding_load"
+IDLE_STREAMS = "aspen, 10,000 idle streams"
 
 
 @cache
@@ -69,9 +70,9 @@ def grpc_load(peers: str, language: str, work: str) -> list[str]:
     return [f"{peers}/venv/bin/python", f"{ROOT}/bench/python/grpc_load.py", work, *style]
 
 
-def aspen_rpc(load: Command, in_flight: int, trial: Trial) -> Result:
+def aspen_rpc(load: Command, in_flight: int, trial: Trial, **more: int) -> Result:
     target = trial.start(load("serve"), dir=f"{trial.directory}/node").read()["target"]
-    return trial.measure(trial.start(load("call"), target=target, in_flight=in_flight, seconds=trial.seconds))
+    return trial.measure(trial.start(load("call"), target=target, in_flight=in_flight, seconds=trial.seconds, **more))
 
 
 def grpc_rpc(load: Command, in_flight: int, trial: Trial, *, tls: bool) -> Result:
@@ -108,6 +109,10 @@ def rpc_rows(arguments: argparse.Namespace) -> list[Row]:
             f"{peer} without TLS": partial(theirs, tls=False),
         }
         goals = [Goal(f"{peer} with TLS", at_least=ratio), Goal(f"{peer} without TLS")]
+        if language == "asyncio":
+            beside_streams = partial(aspen_rpc, partial(aspen_load, language), in_flight, idle_streams=10_000)
+            systems[IDLE_STREAMS] = needing(language, beside_streams)
+            goals.append(Goal("aspen", at_least=0.95, system=IDLE_STREAMS))
         if in_flight == 1:
             net_load = [f"{arguments.peers}/venv/bin/python", f"{ROOT}/bench/python/net_load.py"]
             systems["net-mesh"] = partial(aspen_rpc, partial(with_work, net_load), in_flight)

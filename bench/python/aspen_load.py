@@ -3,6 +3,7 @@
 import argparse
 import asyncio
 import sys
+from collections.abc import AsyncIterator
 
 import aspen
 from aspen import aio
@@ -28,17 +29,28 @@ async def with_asyncio(options: argparse.Namespace) -> None:
     async def echo(request: object) -> object:
         return request
 
+    async def idle(request: object) -> AsyncIterator[object]:
+        yield request
+        await asyncio.Event().wait()
+
+    async def open_idle_stream() -> asyncio.Future[object]:
+        stream = await node.call_stream("bench.idle", b"")
+        await anext(stream)
+        return asyncio.ensure_future(anext(stream))
+
     async def get() -> object:
         return (entry := await node.kv.get(b"key")) and entry.value
 
     if options.work == "serve":
         async with await aio.found(options.dir, "127.0.0.1:0") as node:
-            await node.serve("bench", {"echo": echo})
+            await node.serve("bench", {"echo": echo, "idle": idle})
             report(target=await node.ticket())
             await asyncio.to_thread(sys.stdin.read)
     elif options.work == "call":
         async with await aio.connect(options.target) as node:
+            reads = [await open_idle_stream() for _ in range(options.idle_streams)]
             await measure_async(options, lambda: node.call("bench.echo", BODY))
+            assert not any(read.done() for read in reads), "an idle stream has ended"
     else:
         async with await aio.open(options.dir) as node:
             await node.kv.put(b"key", BODY)

@@ -21,6 +21,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("work", choices=["serve", "call", "get"])
     parser.add_argument("--asyncio", action="store_true")
     parser.add_argument("--in-flight", type=int, default=1)
+    parser.add_argument("--idle-streams", type=int, default=0, help="of an asyncio caller")
     parser.add_argument("--seconds", type=float, default=1)
     for name in "dir", "target", "certificate", "key":
         parser.add_argument(f"--{name}")
