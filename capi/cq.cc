@@ -101,7 +101,7 @@ bool CompletionQueue::wait(int64_t timeout_ns) {
   if (has_events_) return true;
   if (Simulated* simulation = simulated) return simulation->wait(has_events_, timeout_ns);
   std::unique_lock lock = lock_eagerly(mutex_);
-  const bool may_borrow = borrowed_ == nullptr && timeout_ns != 0 && rt::Loan::can_borrow();
+  const bool may_borrow = borrowed_ == nullptr && timeout_ns != 0;
   rt::Loan* loan = may_borrow ? (borrowed_ = loan_).get() : nullptr;
   lock.unlock();
   bool has_come = set_in_a_moment(has_events_, timeout_ns, loan);

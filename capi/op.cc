@@ -180,7 +180,7 @@ bool OpState::spin() const {
 
 bool OpState::wait(int64_t timeout_ns) {
   if (settled_ || forked()) return true;
-  const bool may_borrow = loan_ != nullptr && timeout_ns != 0 && rt::Loan::can_borrow();
+  const bool may_borrow = loan_ != nullptr && timeout_ns != 0;
   if (may_borrow) may_borrow_ = true;
   if (set_in_a_moment(settled_, timeout_ns, may_borrow ? loan_.get() : nullptr)) return true;
   std::unique_lock lock(mutex_);

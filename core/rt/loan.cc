@@ -27,19 +27,6 @@ int open_descriptor(const char* what, Open open) {
   return fd;
 }
 
-struct StackBounds {
-  StackBounds() {
-    pthread_attr_t attributes;
-    if (pthread_getattr_np(pthread_self(), &attributes) != 0) return;
-    void* start = nullptr;
-    if (pthread_attr_getstack(&attributes, &start, &size) == 0) lowest = reinterpret_cast<uintptr_t>(start);
-    pthread_attr_destroy(&attributes);
-  }
-
-  uintptr_t lowest = 0;
-  size_t size = 0;
-};
-
 class NoCancellation {
  public:
   NoCancellation() { pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &before_); }
@@ -61,12 +48,6 @@ Loan::Loan(Loop& loop)
 Loan::~Loan() {
   close_private(wake_fd_);
   close_private(timer_fd_);
-}
-
-bool Loan::can_borrow() {
-  thread_local const StackBounds stack;
-  const uintptr_t left = reinterpret_cast<uintptr_t>(__builtin_frame_address(0)) - stack.lowest;
-  return (left >= kStackBytesMin && left <= stack.size) || ASPEN_MUTANT("rt-small-stack-borrows");
 }
 
 // Pairs with Loop::poll(): either the loop sees the news before it sleeps, or this sees that it sleeps.
@@ -100,7 +81,7 @@ void Loan::set_timer(DurationNs after) const {
 bool Loan::lend() {
   if (!wanted_.load(std::memory_order_relaxed) || !wanted_.exchange(false) || skipped_++ < skips_)
     return false;
-  if (is_forbidden_) return false;
+  if (is_forbidden_ || !stack_.reserve()) return false;
   balance_ = skipped_ = 0;
   left_at_ = loop_.executor().env().now();
   due_ = left_at_ + kAwayMax;
@@ -135,8 +116,9 @@ bool Loan::borrow(const std::atomic<bool>& done, DurationNs longest, Spinner& sp
   Executor& executor = loop_.executor();
   executor.read_clock();
   balance_ = std::min(balance_ + kSavedPerWait - (executor.now() - left_at_), kBalanceMax);
-  const bool goes_on = loop_.run_until(done, std::min(longest, kBorrowMax), spinner) &&
-                       (balance_ > -kAwayMax || ASPEN_MUTANT("rt-loan-ignores-absence"));
+  bool goes_on = false;
+  stack_.call([&] { goes_on = loop_.run_until(done, std::min(longest, kBorrowMax), spinner); });
+  goes_on &= balance_ > -kAwayMax || ASPEN_MUTANT("rt-loan-ignores-absence");
   left_at_ = executor.now();
   if (goes_on && due_ > left_at_ + kAwayMax) {  // after a sleep
     due_ = left_at_ + kAwayMax;

@@ -7,8 +7,8 @@
 // unattended for longer than the saved wake-ups would have taken, and the next offer then comes later.
 //
 // A borrower blocks signals and pthread_cancel, because a handler that exits would wait for this loop. It
-// therefore returns the loop after kBorrowMax. A thread with less than kStackBytesMin of stack, or on a stack
-// of its own making, does not borrow.
+// therefore returns the loop after kBorrowMax. It runs the loop on a stack of the loan's, because its own may
+// be small.
 //
 // Invariants: one thread at a time runs the loop. Loop::run() does not return while the loop is borrowed.
 // Lifetime: it may outlive its loop. Thread safety: any thread, except where stated.
@@ -17,6 +17,7 @@
 #include <atomic>
 
 #include "core/base/time.h"
+#include "core/rt/spare_stack.h"
 
 namespace aspen::rt {
 
@@ -27,7 +28,6 @@ class Loan {
  public:
   static constexpr DurationNs kAwayMax = kMillisecond;
   static constexpr DurationNs kBorrowMax = 5 * kMillisecond;
-  static constexpr size_t kStackBytesMin = 1U << 20;
 
   // Throws std::system_error if the process is out of descriptors.
   explicit Loan(Loop& loop);
@@ -35,11 +35,8 @@ class Loan {
   Loan(const Loan&) = delete;
   Loan& operator=(const Loan&) = delete;
 
-  // Whether the calling thread has the stack for it.
-  static bool can_borrow();
   bool is_offered() const { return state_.load(std::memory_order_relaxed) == State::offered; }
   // Runs the loop until `done` is set, for at most `longest`. False if it was not offered.
-  // Requires: can_borrow().
   bool borrow(const std::atomic<bool>& done, DurationNs longest, Spinner& spinner);
   // The calling thread waits without the loop, so nobody may count on it.
   void decline();
@@ -73,6 +70,7 @@ class Loan {
   std::atomic<State> state_ = State::kept;
 
   // These belong to the thread that runs the loop.
+  SpareStack stack_;
   TimeNs due_ = 0;
   TimeNs left_at_ = 0;
   DurationNs balance_ = 0;  // of this loan: the time saved, less the time unattended

@@ -91,22 +91,18 @@ TEST_F(LoanTest, ALoanEndsIfItsBorrowerIsMostlyAway) {
   }
 }
 
-TEST_F(LoanTest, AThreadWithASmallStackDoesNotBorrow) {
-  for (const size_t bytes : {Loan::kStackBytesMin, 4 * Loan::kStackBytesMin}) {
-    pthread_attr_t attributes;
-    pthread_attr_init(&attributes);
-    pthread_attr_setstacksize(&attributes, bytes / 2);
-    bool can_borrow = false;
-    const auto ask = [](void* answer) -> void* {
-      *static_cast<bool*>(answer) = Loan::can_borrow();
-      return nullptr;
-    };
-    pthread_t thread{};
-    ASSERT_EQ(pthread_create(&thread, &attributes, ask, &can_borrow), 0);
-    pthread_join(thread, nullptr);
-    pthread_attr_destroy(&attributes);
-    EXPECT_EQ(can_borrow, bytes > Loan::kStackBytesMin);
-  }
+TEST_F(LoanTest, TheLoopUsesNoneOfABorrowersStack) {
+  pthread_attr_t attributes;
+  ASSERT_EQ(pthread_getattr_np(pthread_self(), &attributes), 0);
+  void* lowest = nullptr;
+  size_t size = 0;
+  pthread_attr_getstack(&attributes, &lowest, &size);
+  pthread_attr_destroy(&attributes);
+  borrow_for([&] {
+    EXPECT_GT(reinterpret_cast<uintptr_t>(__builtin_frame_address(0)) - reinterpret_cast<uintptr_t>(lowest),
+              size);
+    EXPECT_THROW(std::ignore = std::stoi("not a number"), std::invalid_argument);
+  });
 }
 
 TEST_F(LoanTest, OneThreadAtATimeRunsTheLoop) {
