@@ -18,6 +18,18 @@ _running: set["Family"] = set()
 _ending = threading.Event()
 
 
+def environment_of(pid: int) -> bytes:
+    """It reads as empty during an exec, and so does the command line."""
+    folder = Path(f"/proc/{pid}")
+    for _ in range(200):
+        has_begun = bool((folder / "cmdline").read_bytes())
+        environment = (folder / "environ").read_bytes()
+        if environment or (has_begun and (folder / "cmdline").read_bytes()) or not (folder / "exe").exists():
+            return environment
+        time.sleep(0.01)
+    return b""
+
+
 class Family:
     def __init__(self, command: list[str], folder: Path, variables: Mapping[str, str], output: IO[bytes] | int) -> None:
         self._mark = f"STARTED_BY_{secrets.token_hex(8)}"
@@ -60,7 +72,7 @@ class Family:
                     continue
                 parents[pid], started[pid] = int(parent), rest[16]
                 is_known = int(group) == self.process.pid or (pid, started[pid]) in self._known
-                if is_known or self._mark.encode() in Path(f"/proc/{pid}/environ").read_bytes():
+                if is_known or self._mark.encode() in environment_of(pid):
                     found.add(pid)
         while children := {pid for pid, parent in parents.items() if parent in found} - found:
             found |= children
