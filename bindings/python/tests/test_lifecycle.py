@@ -61,10 +61,10 @@ def test_a_directory_in_use(tmp_path: Path) -> None:
 def test_a_directory_in_use_by_another_process(tmp_path: Path) -> None:
     holder = program(
         """
-        import aspen, sys
+        import aspen, signal, sys
         with aspen.open(sys.argv[1]) as node:
             print("open", flush=True)
-            sys.stdin.read()
+            signal.pause()
         """,
         tmp_path / "n",
     )
