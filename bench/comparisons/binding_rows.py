@@ -72,7 +72,8 @@ def grpc_load(peers: str, language: str, work: str) -> list[str]:
 
 def aspen_rpc(load: Command, in_flight: int, trial: Trial, **more: int) -> Result:
     target = trial.start(load("serve"), dir=f"{trial.directory}/node").read()["target"]
-    return trial.measure(trial.start(load("call"), target=target, in_flight=in_flight, seconds=trial.seconds, **more))
+    caller = trial.start(load("call"), None, target=target, in_flight=in_flight, seconds=trial.seconds, **more)
+    return trial.measure(caller)
 
 
 def grpc_rpc(load: Command, in_flight: int, trial: Trial, *, tls: bool) -> Result:
