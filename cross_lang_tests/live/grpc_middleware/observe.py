@@ -122,6 +122,9 @@ def observe(connect: Callable[[], Any], set_health: Callable[[int], object], sto
     ended, cut = start(channel, "One", "slow"), start(channel, "Down", "stopped cancel")
     time.sleep(0.2)
     stop(1)
+    if sys.argv[2] == "blocking":
+        seen["a callback has run when the stop returns"] = "Down stopped cancel: the handler's callback" in seen
+    time.sleep(0.2)  # no stop waits for a handler that it has cut off
     seen["calls at a stop"] = [
         outcome(ended, "One"),
         outcome(cut, "Down"),

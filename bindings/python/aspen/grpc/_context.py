@@ -42,6 +42,7 @@ class Exchange:
         self._replies: list[bytes] = []  # for a caller that takes one reply
         self._callbacks: list[Callable[[], object]] = []
         self._lock = threading.Lock()
+        self._running_callbacks = threading.RLock()
 
     @property
     def is_cancelled(self) -> bool:
@@ -94,11 +95,12 @@ class Exchange:
             return not self.is_done
 
     def end(self) -> None:
-        """Runs the callbacks, once."""
-        with self._lock:
-            callbacks, self._callbacks, self.is_done = self._callbacks, [], True
-        for callback in callbacks:
-            run_callback(callback)
+        """Runs the callbacks once, or waits for the thread that runs them."""
+        with self._running_callbacks:
+            with self._lock:
+                callbacks, self._callbacks, self.is_done = self._callbacks, [], True
+            for callback in callbacks:
+                run_callback(callback)
 
 
 class BaseContext:

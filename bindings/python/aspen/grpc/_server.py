@@ -27,6 +27,7 @@ from ._rpc import EOF
 from ._services import Services, behaviour_of, require_handler, service_of, to_grace
 
 _FOREVER_SECONDS = 2.0**63  # what grpcio's blocking context reports without a deadline
+_CALLBACKS_SECONDS = 1.0  # how long a stop waits for callbacks, since one of them may wait for the stop
 
 
 class _State(NamedTuple):
@@ -154,6 +155,7 @@ class Server(Services, grpc.Server):
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
         self._stopped = threading.Event()
+        self._open: set[Exchange] = set()
 
     def start(self) -> None:
         starts = self._starts(self._handle, handler_loop())
@@ -172,6 +174,10 @@ class Server(Services, grpc.Server):
         def wait() -> None:
             for op in running:
                 op.wait()
+            ending = threading.Thread(target=self._end_open_calls, name="aspen grpc callbacks", daemon=True)
+            with suppress(RuntimeError):  # the process is out of threads, or it exits
+                ending.start()
+                ending.join(_CALLBACKS_SECONDS)
             self._stopped.set()
 
         if grace is None:
@@ -187,6 +193,10 @@ class Server(Services, grpc.Server):
             if time.monotonic() >= end:
                 return True
         return False
+
+    def _end_open_calls(self) -> None:
+        for exchange in self._open.copy():
+            exchange.end()
 
     def _handle(self, path: str, request: Any) -> object:
         exchange = Exchange(current_call(), self._settings)
@@ -216,6 +226,7 @@ class Server(Services, grpc.Server):
 
     def _answer(self, exchange: Exchange, path: str, request: Any) -> object:
         self._admit()
+        self._open.add(exchange)
         try:
             handler = self._chain(exchange, path, self._find) if self._interceptors else self._handlers[path]
             require_handler(exchange, handler)
@@ -230,6 +241,7 @@ class Server(Services, grpc.Server):
             raise self._to_answer(exchange, path, error) from None
         finally:
             self._dismiss(exchange)
+            self._open.discard(exchange)
 
     def _find(self, details: Any) -> Any:
         return self._handlers.get(details.method)
