@@ -32,7 +32,8 @@ struct Scopes::Scope {
   jobs::board::OwnInScope own;
   size_t depth = 1;
   TimeNs deadline = kNever;
-  std::string overdue;                        // for people: whose deadline that is
+  std::string overdue;  // for people: whose deadline that is
+  std::weak_ptr<Scope> outer;
   std::vector<std::shared_ptr<Scope>> inner;  // the oldest first
   bool has_had_inner = false;
   module::Lease lease;  // of its daemons and groups, from the first one on

@@ -12,11 +12,12 @@ namespace {
 // Beyond so many jobs, each submission looks at two earlier ones and forgets them if they have ended.
 constexpr size_t kUncheckedJobsMax = 64;
 constexpr DurationNs kOldClusterTime = 10 * kSecond;
+constexpr DurationNs kRenewalPause = 20 * kMillisecond;
+constexpr const char* kLeaseEnded =
+    "the scope's lease expired or could not be renewed in time, which ends what it started; open a new scope";
 
 std::unexpected<Error> lease_ended() {
-  return fail(code::FENCED,
-              "the scope's lease expired or could not be renewed in time, which ends what it started; "
-              "open a new scope");
+  return fail(code::FENCED, "{}", kLeaseEnded);
 }
 
 }  // namespace
@@ -67,6 +68,7 @@ Result<uint64_t> Scopes::add(rt::Cx& cx, const ScopeOptions& options, const std:
   if (options.deadline != 0) scope->deadline = cx.after(options.deadline);
   scope->overdue = fmt::format("the deadline of {} has passed", label);
   if (outer) {
+    scope->outer = outer;
     scope->depth = outer->depth + 1;
     if (outer->deadline < scope->deadline && !ASPEN_MUTANT("scope-outlasts-outer")) {
       scope->deadline = outer->deadline;
@@ -96,6 +98,23 @@ Result<std::shared_ptr<Scopes::Scope>> Scopes::find_open(uint64_t id) const {
   if (scope.jobs.size() + scope.daemons.size() + scope.users >= kItemsMax)
     return fail(Code::LIMIT_EXCEEDED, "the scope has {} jobs and daemons; use several scopes", kItemsMax);
   return found->second;
+}
+
+// Follows the storing of new work. If the deadline or a lease around it ended first, the cluster may be
+// ending the other work already, without waiting for the new work.
+rt::Task<Result<>> Scopes::confirm(rt::Cx& cx, std::shared_ptr<Scope> scope) {
+  for (std::shared_ptr<Scope> one = scope; one && !ASPEN_MUTANT("scope-confirms-late-work");) {
+    if (scope->deadline <= cx.now())
+      co_return std::unexpected(Error(Code::DEADLINE_EXCEEDED, Applied::MAYBE, scope->overdue));
+    if (one->is_fenced || one->has_lost_lease())
+      co_return std::unexpected(Error(code::FENCED, Applied::MAYBE, kLeaseEnded));
+    if (one->lease_id == 0 || one->lease.holds(one->lease_id, cx.now())) {
+      one = one->outer.lock();
+    } else if (const Result<> slept = co_await cx.sleep(kRenewalPause); !slept) {
+      co_return std::unexpected(Error(slept.error().code, Applied::MAYBE, slept.error().message));
+    }
+  }
+  co_return Result<>();
 }
 
 rt::Task<Result<>> Scopes::forget_ended(rt::Cx& cx, Scope& scope) const {
@@ -138,7 +157,9 @@ rt::Task<Result<jobs::Submitted>> Scopes::submit(rt::Cx& cx, uint64_t id, std::s
     ASPEN_CO_CHECK(submitted);
     if (has_asked) old_until_ = cx.after(kOldClusterTime);
     ASPEN_CO_TRY(jobs::board::JobRef job, jobs::board::JobRef::parse(submitted->at(0).id));
+    const Result<> confirmed = co_await confirm(cx, scope);
     scope->jobs.emplace_back(std::move(job), std::move(owner));
+    ASPEN_CO_CHECK(confirmed);
     co_return submitted->at(0);
   }
 }
@@ -185,7 +206,7 @@ rt::Task<Result<>> Scopes::spawn_with(rt::Cx& cx, uint64_t id, std::string kind,
   std::vector<std::string>& tags = options.policy.placement.tags;
   tags.insert(tags.begin(), owned.tag);
   ASPEN_CO_CHECK(co_await daemons_.spawn_with(cx, std::move(kind), std::move(name), std::move(options)));
-  co_return Result<>();
+  co_return co_await confirm(cx, scope);
 }
 
 rt::Task<Result<>> Scopes::spawn_flat(rt::Cx& cx, uint64_t id, std::string kind, std::string name,
@@ -217,6 +238,7 @@ rt::Task<Result<daemon::GroupInfo>> Scopes::create(rt::Cx& cx, uint64_t id, daem
   Result<daemon::GroupInfo> made =
       co_await fleet_.create(cx, std::move(group), std::move(parent), parent_life);
   if (!made && scope->has_lost_lease()) co_return lease_ended();
+  if (made) ASPEN_CO_CHECK(co_await confirm(cx, scope));
   co_return made;
 }
 

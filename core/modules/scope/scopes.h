@@ -81,6 +81,7 @@ class Scopes final : public module::Module {
 
   // For one more job or daemon.
   Result<std::shared_ptr<Scope>> find_open(uint64_t id) const;
+  static rt::Task<Result<>> confirm(rt::Cx& cx, std::shared_ptr<Scope> scope);
   rt::Task<Result<>> forget_ended(rt::Cx& cx, Scope& scope) const;
   Result<uint64_t> add(rt::Cx& cx, const ScopeOptions& options, const std::shared_ptr<Scope>& outer);
   // Until the deadline, if the cluster can enforce that. Otherwise 0.
