@@ -5,6 +5,7 @@
 #include "core/base/defaults_gen.h"
 #include "core/base/utf8.h"
 #include "core/kv/cluster_versions.h"
+#include "core/modules/fleet/supervisor.h"
 #include "core/modules/fleet/tree.h"
 
 namespace aspen::daemon {
@@ -84,8 +85,7 @@ std::set<uint64_t> forgettable(const Group& group) {
   for (const auto& [key, slot] : layout_of(group)) {
     if (slot.node.nested || !group.spec.terms_of(slot.node.id).is_forgotten || any_alive(group, slot))
       continue;
-    if (const size_t index = slot.members[0]; !group.has(index) || group.members[index].record.exit.is_final)
-      keys.insert(key);
+    if (!should_restart(group, slot.members[0])) keys.insert(key);
   }
   return keys;
 }

@@ -18,16 +18,6 @@ std::pair<uint64_t, uint64_t> exit_identity(const Group& group, size_t index) {
   return {group.has(index) ? group.members[index].life : 0, latest_exit(group, index).count};
 }
 
-bool should_restart(const Group& group, size_t index) {
-  const Exit exit = latest_exit(group, index);
-  const actor::Restart restart = group.spec.members[index].restart;
-  if (exit.is_final) return false;
-  if (exit.kind == ExitKind::shutdown) return true;
-  if (exit.kind == ExitKind::stopped && group.members[index].exists()) return false;  // its name is taken
-  if (restart != actor::Restart::transient) return restart == actor::Restart::permanent;
-  return exit.kind != ExitKind::normal && exit.kind != ExitKind::stopped;
-}
-
 std::vector<size_t> succeeded_jobs(const Group& group, const Slot& slot) {
   std::vector<size_t> found;
   for (const size_t index : slot.members) {
@@ -40,6 +30,16 @@ std::vector<size_t> succeeded_jobs(const Group& group, const Slot& slot) {
 }
 
 }  // namespace
+
+bool should_restart(const Group& group, size_t index) {
+  const Exit exit = latest_exit(group, index);
+  const actor::Restart restart = group.spec.members[index].restart;
+  if (exit.is_final) return false;
+  if (exit.kind == ExitKind::shutdown) return true;
+  if (exit.kind == ExitKind::stopped && group.members[index].exists()) return false;  // its name is taken
+  if (restart != actor::Restart::transient) return restart == actor::Restart::permanent;
+  return exit.kind != ExitKind::normal && exit.kind != ExitKind::stopped;
+}
 
 Supervisor::Supervisor(const Group& group, uint64_t seed, TimeNs now, bool excuses_messages)
     : Supervisor(group.spec.options, 0, seed, now) {

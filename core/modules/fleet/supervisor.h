@@ -88,4 +88,7 @@ class Supervisor {
   std::string failure_;
 };
 
+// Whether a member that is not alive is to be started again.
+bool should_restart(const Group& group, size_t index);
+
 }  // namespace aspen::daemon
