@@ -351,8 +351,7 @@ rt::Task<Result<>> Host::reconcile(rt::Cx& cx, std::string name) {
 void Host::verify(Instance& instance, Instance::Stage before, const Stored& stored) {
   const bool standing_by = instance.migration() != 0 && instance.stage() == Instance::Stage::preparing;
   if (before >= Instance::Stage::acquired) {
-    if (stored.owner != instance.owner())
-      return instance.end({kFenced, "it has moved, restarted or stopped"});
+    if (stored.owner != instance.owner()) return instance.end({kFenced, kDisowned});
     instance.update_authorities(stored);
   } else if (standing_by && (!stored.owner || stored.record.migration != instance.migration())) {
     instance.end({kFenced, "the migration was abandoned"});

@@ -43,7 +43,7 @@ void Instance::end(const Error& why) {
   if (ended_) return;
   const std::shared_ptr<Instance> self = shared_from_this();  // the host may hold the only other reference
   const bool is_closed = holding() || (queue_->is_closed() && !migrating_);
-  if (is_closed && serving() && processed() > from_.record.checkpoint.position) {
+  if (is_closed && !is_disowned(why) && serving() && processed() > from_.record.checkpoint.position) {
     report_loss("{} is closed without a checkpoint, so its next host {} the events since {}{}", label(name_),
                 settings().is_volatile ? "may lack" : "replays", from_.record.checkpoint.position,
                 trouble().second.empty() ? "" : ": " + printable_message(trouble().second));

@@ -1,6 +1,7 @@
 // Timers, outputs, volatile daemons, mailboxes, snapshots and crashes, on whole nodes.
 #include <gmock/gmock.h>
 
+#include "core/base/log.h"
 #include "core/modules/blob/types.h"
 #include "core/modules/daemon/test_node.h"
 
@@ -100,6 +101,24 @@ TEST_F(OneHost, RegisteringAClosedKindAgainKeepsVolatileState) {
       [id = only_.program->registration](module::ModuleSet& modules) { modules.get<Daemons>().retire(id); });
   only_.host();
   EXPECT_EQ(only_.call("?"), "a");
+}
+
+TEST_F(OneHost, ADaemonThatIsStoppedWhileItsHostClosesIsNoLoss) {
+  static std::atomic<int> losses;
+  const LogSink count = [](LogLevel, std::string_view line, void*) {
+    losses += line.contains("without a checkpoint") ? 1 : 0;
+  };
+  start({.checkpoint_interval = 3600 * kSecond});
+  EXPECT_EQ(only_.call("a"), "1");
+  set_log_sink(count, nullptr, LogLevel::error);
+  only_.program->blocked = true;  // so that the snapshot comes after the stop
+  only_.node->post(
+      [id = only_.program->registration](module::ModuleSet& modules) { modules.get<Daemons>().retire(id); });
+  EXPECT_EQ(only_.stop(), "ok");
+  only_.program->blocked = false;
+  only_.host();
+  set_log_sink(nullptr, nullptr, LogLevel::off);
+  EXPECT_EQ(losses, 0);
 }
 
 TEST_F(OneHost, AVolatileDaemonTakesCheckpointsByItself) {

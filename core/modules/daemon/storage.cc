@@ -75,7 +75,7 @@ kv::Op store_op(kv::Op::Kind kind, Bytes key, Bytes value = {}, kv::LeaseId leas
 }
 
 std::unexpected<Error> fenced_error() {
-  return fail(kFenced, "it has moved, restarted or stopped");
+  return fail(kFenced, "{}", kDisowned);
 }
 
 // Reads the next page of `range` and advances it. A page is empty only at the end.

@@ -15,6 +15,11 @@ namespace aspen::daemon {
 
 // The instance has lost the daemon through no fault of its own.
 inline constexpr Code kFenced = Code::UNAVAILABLE;
+// The message of kFenced when the store names another owner, or none.
+inline constexpr const char* kDisowned = "it has moved, restarted or stopped";
+inline bool is_disowned(const Error& error) {
+  return error.code == kFenced && error.message == kDisowned;
+}
 
 // Its replay has disagreed with the first run. Callers get REMOTE_ERROR.
 inline constexpr Code kDiverged = code::WRONG_KIND;

@@ -134,7 +134,7 @@ rt::Task<Result<bool>> Storage::quarantine(rt::Cx& cx, Owner owner, Quarantined 
     if (!reply && reply.error().code == Code::UNSUPPORTED && std::exchange(marks_name, false)) continue;
     ASPEN_CO_CHECK(reply);
     if (reply->succeeded) co_return true;
-    if (reply->failed_compare == 0) co_return fail(kFenced, "it has moved, restarted or stopped");
+    if (reply->failed_compare == 0) co_return fail(kFenced, "{}", kDisowned);
   }
 }
 
@@ -162,7 +162,7 @@ rt::Task<Result<uint64_t>> Storage::keep(rt::Cx& cx, Owner owner, const std::vec
     write.then.push_back({.key = key(kQuarantine), .value = codec::encode(tally), .nested = {}});
     ASPEN_CO_TRY(const kv::WriteReply reply, co_await resolve(cx, std::move(write)));
     if (reply.succeeded) co_return stored.record.quarantined;
-    if (reply.failed_compare == 0) co_return fail(kFenced, "it has moved, restarted or stopped");
+    if (reply.failed_compare == 0) co_return fail(kFenced, "{}", kDisowned);
   }
 }
 

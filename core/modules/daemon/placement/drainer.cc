@@ -101,8 +101,9 @@ rt::Task<Result<>> Drainer::work(rt::Cx& cx, std::string name) {
 }
 
 rt::Task<Result<>> Drainer::shut_down(rt::Cx& cx, std::shared_ptr<Instance> instance) {
-  std::ignore = co_await instance->prepare_shutdown(cx, true);
-  instance->end({kFenced, "its host is closing"});
+  const Result<> prepared = co_await instance->prepare_shutdown(cx, true);
+  const bool was_stopped = !prepared && is_disowned(prepared.error());
+  instance->end({kFenced, was_stopped ? kDisowned : "its host is closing"});
   progress_at_ = cx.now();
   changed_.notify_all();
   co_return Result<>();

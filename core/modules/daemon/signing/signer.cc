@@ -32,8 +32,7 @@ void Signer::claim_tenure(std::function<void()> on_stored) {
 
   launch("daemon tenure", [this, tenure, on_stored = std::move(on_stored)](rt::Cx& cx) -> rt::Task<Result<>> {
     const Result<Attestation> attested = co_await get_attested(cx, services_, name_, {from_.life, tenure});
-    if (!attested && attested.error().code == Code::NOT_FOUND)
-      co_return fail(kFenced, "it has moved, restarted or stopped");
+    if (!attested && attested.error().code == Code::NOT_FOUND) co_return fail(kFenced, "{}", kDisowned);
     ASPEN_CO_CHECK(attested);
     ASPEN_CO_CHECK(co_await storage_.put_attestation(cx, owner_, *attested));
     tenure_ = attested->digest();
