@@ -4,10 +4,8 @@
 usage: tools/tests/job_cli_test.py PATH-OF-ASPEN [unittest arguments]
 """
 
-import contextlib
 import fcntl
 import json
-import re
 import signal
 import socket
 import tempfile
@@ -22,10 +20,9 @@ DETACHED = "exec 9>{0}/held; flock 9; (setsid sleep 600 >/dev/null 2>&1 &); exec
 
 
 def is_draining(pid):
-    """Whether a worker with one job has seen its signal, and so has made an eventfd readable."""
-    with contextlib.suppress(OSError):
-        return any(re.search(r"eventfd-count: +1\n", fd.read_text()) for fd in Path(f"/proc/{pid}/fdinfo").iterdir())
-    return False
+    """Whether a worker has read its first signal, and so has installed its handler for a second Ctrl-C."""
+    caught = Path(f"/proc/{pid}/status").read_text().partition("SigCgt:")[2].split()[0]
+    return bool(int(caught, 16) & 1 << (signal.SIGINT - 1))
 
 
 class Jobs(Case):
