@@ -169,6 +169,68 @@ def test_as_completed_of_coroutines_with_one_name_is_refused(embedded):
     assert not list(embedded.jobs.list("pay"))
 
 
+async def completed(awaitables):
+    return [await one for one in asyncio.as_completed(awaitables)]
+
+
+async def in_a_group(coroutines):
+    async with asyncio.TaskGroup() as group:
+        tasks = [group.create_task(one) for one in coroutines]
+    return [task.result() for task in tasks]
+
+
+async def in_a_set(coroutines):
+    done, _ = await asyncio.wait({asyncio.create_task(one) for one in coroutines})
+    return [task.result() for task in done]
+
+
+async def one_by_one(coroutines):
+    tasks = []
+    for one in coroutines:
+        tasks.append(asyncio.create_task(one))
+        await asyncio.sleep(0)
+    return await completed(tasks)
+
+
+async def nested(call):
+    return (await completed([call]))[0]
+
+
+# `ask` returns the flow's own call, and `bare` a coroutine of the program.
+STARTS = {
+    "coroutines": (True, lambda ask, bare: completed([bare(1), bare(2)])),
+    "a coroutine beside a call": (True, lambda ask, bare: completed([ask(1), bare(2)])),
+    "calls inside coroutines": (True, lambda ask, bare: completed([nested(ask(1)), nested(ask(2))])),
+    "calls": (False, lambda ask, bare: completed([ask(1), ask(2)])),
+    "tasks": (False, lambda ask, bare: completed([asyncio.create_task(bare(n)) for n in (1, 2)])),
+    "running tasks": (False, lambda ask, bare: one_by_one([bare(1), bare(2)])),
+    "gather": (False, lambda ask, bare: asyncio.gather(bare(1), bare(2))),
+    "TaskGroup": (False, lambda ask, bare: in_a_group([bare(1), bare(2)])),
+    "a set of tasks": (False, lambda ask, bare: in_a_set([bare(1), bare(2)])),
+}
+
+
+@pytest.mark.parametrize("start", STARTS)
+def test_steps_with_one_name_pause_only_if_they_start_in_no_fixed_order(tmp_path, start):
+    is_refused, run = STARTS[start]
+
+    async def survey(_, flow):
+        def ask(number):
+            return flow.step("ask", lambda: number)
+
+        async def bare(number):
+            return await ask(number)
+
+        return sorted(await run(ask, bare))
+
+    with aspen.open(tmp_path, defaults="0.5") as node, node.jobs.workflow("survey", survey):
+        job = node.jobs.submit("survey")
+        if is_refused:
+            assert "as_completed starts in no fixed order" in wait_paused(job)
+        else:
+            assert job.result(WAIT) == [1, 2]
+
+
 def test_other_tasks_see_an_ordinary_loop_and_no_task_is_left(tmp_path):
     async def main():
         loop, inside, leave = (asyncio.get_running_loop(), asyncio.Event(), asyncio.Event())

@@ -14,6 +14,7 @@ from .. import _native
 from .._base._callables import awaited
 from .._base._defaults import warn_of_conflict
 from ._flow_base import FlowBase
+from ._flow_batches import Batch, Batches
 from ._flow_commands import Action, Command, Outcome
 from ._flow_loop import Scope, WrappedLoop, scope
 from ._flow_timers import Timer, Timers
@@ -34,16 +35,25 @@ def _next_iteration() -> Generator[None, None, None]:
 class Branch(asyncio.Task[Any]):
     """Hashed by its number, so that a set of tasks has the same order in every replay."""
 
-    def __init__(self, coroutine: Any, number: int, salt: int, **options: Any) -> None:
+    def __init__(self, coroutine: Any, number: int, salt: int, batches: Batches | None, **options: Any) -> None:
         self.number = number
         self._hash = salt + number
+        self._batches = batches
+        self.is_bare = type(coroutine) is types.CoroutineType
         self.strayed: int | None = None  # its commands since something else than the flow woke it
-        self.unordered: tuple[int, int] | None = None  # which call of `as_completed` started it, and as which task
+        self.batches: tuple[tuple[Batch, int], ...] = ()  # of itself and its ancestors, with that task's number
         self.is_observed = False  # something has asked for its outcome
         super().__init__(coroutine, **options)
 
     def __hash__(self) -> int:
+        if self._batches is not None:
+            self._batches.hashed(self.number)
         return self._hash
+
+    def add_done_callback(self, fn: Callable[[Any], object], /, **options: Any) -> None:
+        super().add_done_callback(fn, **options)
+        if self._batches is not None and (batch := self._batches.join(self.number, fn, self.is_bare)):
+            self.batches += ((batch, self.number),)
 
     def __await__(self) -> Generator[Any, None, Any]:
         self.is_observed = self.done()  # otherwise the task that it wakes calls `result`
@@ -80,11 +90,12 @@ class Routine:
         self._timers = Timers(self._loop, real, self._commands)
         self._scope = Scope(self, self._loop)
         self._tasks: list[Branch] = []
-        self._woken: dict[Branch, None] = {}  # since the last report of branches
+        self._woken: dict[int, Branch] = {}  # since the last report of branches
         self._failed: list[Branch] = []  # that were reported
         self.threads: set[asyncio.Future[Any]] = set()  # that its tasks wait for
         self._waiters: dict[asyncio.Future[None], tuple[Outcome, ...]] = {}
-        self._names: dict[tuple[int, int, str], int] = {}  # of the commands of unordered tasks
+        self._batches: Batches | None = None
+        self._inferred: dict[int, Batch] = {}  # by turn
         self._salt = zlib.crc32(flow.id.encode()) << 20
         self._turns = 0
         self._busy = True  # a callback of its own may be ready
@@ -134,7 +145,7 @@ class Routine:
                 self._timers.catch_up()
         if type(task := getattr(callback, "__self__", None)) is Branch:
             task.strayed = 0 if is_foreign else None
-            self._woken[task] = None
+            self._woken[task.number] = task
         if not self._busy:
             self._busy, self._watched = True, 1
             self._timing = _native.JOBS_TIMING_RACE if self._commands.open else _native.JOBS_TIMING_STRAY
@@ -143,13 +154,17 @@ class Routine:
 
     def create_task(self, coroutine: Coroutine[Any, Any, Any], options: dict[str, Any]) -> asyncio.Task[Any]:
         self.end_solo()  # an eager task runs before anything is scheduled
-        task = Branch(coroutine, len(self._tasks), self._salt, loop=self._loop, **options)
+        if self._tasks and not self._infers:
+            self._batches = self._batches or Batches()
+        task = Branch(coroutine, len(self._tasks), self._salt, self._batches, loop=self._loop, **options)
         if self._tasks:
-            task.unordered = getattr(asyncio.current_task(self._loop), "unordered", None)
-            if self._infers and type(coroutine) is types.CoroutineType and _inference.is_started_by_address():
-                task.unordered = self._turns, task.number
+            task.batches = getattr(asyncio.current_task(self._loop), "batches", ())
+            if self._batches is not None:
+                self._batches.created(task.number)
+            elif task.is_bare and _inference.is_started_by_address():
+                task.batches = ((self._inferred.setdefault(self._turns, Batch(2, True)), task.number),)
         self._tasks.append(task)
-        self._woken[task] = None
+        self._woken[task.number] = task
         return task
 
     def add_timer(self, when: float, callback: Callable[..., object], args: tuple[Any, ...], context: Context) -> Timer:
@@ -188,15 +203,15 @@ class Routine:
             if task.is_observed:
                 self._commands.report_branch(task.number, None)
         self._failed = [task for task in self._failed if not task.is_observed]
-        for task in self._woken:
+        for task in self._woken.values():
             if not task.is_observed and (error := task.failure()) is not None:
                 self._commands.report_branch(task.number, error)
                 self._failed.append(task)
-        self._woken = {task: None for task in self._woken if task is asyncio.current_task(self._loop)}
+        self._woken = {number: task for number, task in self._woken.items() if task is asyncio.current_task(self._loop)}
 
     def _on_blocked(self) -> None:
         self.report_branches()
-        self._busy, self._scheduled, self._watched = False, False, 0
+        self._busy, self._scheduled, self._watched, self._batches = False, False, 0, None
         is_durable = self.is_ordered and not self._commands.fenced
         self._timers.on_blocked(self._issue_timer if is_durable else None, self._sleeps_are_durable)
 
@@ -232,10 +247,10 @@ class Routine:
         if task.strayed is not None:
             timing = max(timing, self._stray_timing(task.strayed))
             task.strayed += command.counts_as_open
-        if task.unordered is None:
+        unordered = [(batch, number) for batch, number in task.batches if batch.is_unordered]
+        if not unordered:
             return self._commands.issue(command, concurrent, timing, task.number)
-        call, number = task.unordered
-        if self._names.setdefault((call, command.kind, command.name), number) != number:
+        if any(batch.users.setdefault((command.kind, command.name), number) != number for batch, number in unordered):
             timing = _native.JOBS_TIMING_RACE
             command.place += ", which as_completed starts in no fixed order unless it is given tasks,"
         return self._commands.issue(command, concurrent, timing)
