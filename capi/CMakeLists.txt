@@ -78,7 +78,7 @@ if(ASPEN_TESTS)
   target_compile_options(capi_hpp_test PRIVATE -pedantic -O0)
   set_target_properties(capi_hpp_test PROPERTIES CXX_STANDARD 20)
   add_test(NAME capi_hpp COMMAND capi_hpp_test --gtest_brief=1)
-  aspen_long_test(capi_hpp_actors capi_hpp_test --gtest_brief=1 --gtest_filter=HppActor.*)
+  aspen_long_test(capi_hpp_actors capi_hpp_test --gtest_brief=1 --gtest_filter=HppActor*)
   aspen_long_test(explorer_long explorer_test --gtest_filter=ExplorerLong.*)
   set_tests_properties(capi capi_c capi_hpp PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX}
     ENVIRONMENT ASPEN_PLUGIN_PATH=${ASPEN_TEST_PLUGINS})

@@ -14,14 +14,28 @@
 
 namespace {
 
-// How a field is written and read. The last three are mistakes that people make.
-enum class Form { kQuoted, kOptional, kHashSet, kConstrained, kOmittedWhenEmpty, kUnquoted, kUnread, kCount };
+// How a field is written and read. Those after kConstrained are mistakes that people make.
+enum class Form {
+  kQuoted,
+  kOptional,
+  kCached,    // restore() rebuilds a member that is not stored
+  kComputed,  // snapshot() also writes a property, which restore() ignores
+  kHashSet,
+  kConstrained,
+  kOmittedWhenEmpty,
+  kUnquoted,
+  kUnread,
+  kCutByRestore,
+  kSortedByRestore,  // only declared state notices it
+  kCount
+};
 
 struct Field {
   std::string name;
   Form form;
   std::optional<std::string> value;
   std::unordered_set<std::string> items = {};
+  size_t cached_size = value->size();
 };
 
 // The method is a field's name, and its argument is the new value. It returns all fields.
@@ -35,6 +49,8 @@ class Generated : public aspen::Actor {
       if (field.name == name && field.form == Form::kHashSet) field.items.insert(value);
       if (field.name == name && field.form != Form::kHashSet) field.value = value;
       if (field.name == name && field.form == Form::kOptional && value.empty()) field.value.reset();
+      if (field.name == name) field.cached_size = value.size();
+      if (field.form == Form::kCached) all += std::to_string(field.cached_size);
       all += field.value.value_or("none") + '|';
       for (const std::string& item : std::set(field.items.begin(), field.items.end())) all += item + ',';
     }
@@ -55,6 +71,7 @@ class Generated : public aspen::Actor {
       } else if (field.value) {
         out << std::quoted(*field.value);
       }
+      if (field.form == Form::kComputed) out << ' ' << field.value->size();
       out << '\n';
     }
     return out.str();
@@ -78,6 +95,9 @@ class Generated : public aspen::Actor {
       const bool present = static_cast<bool>(in >> std::quoted(text));
       field.value = present || field.form != Form::kOptional ? std::optional(text) : std::nullopt;
     }
+    field.cached_size = text.size();
+    if (field.form == Form::kCutByRestore) field.value = text.substr(0, 2);
+    if (field.form == Form::kSortedByRestore) std::ranges::sort(*field.value);
     if (field.form == Form::kConstrained && text.size() > 4)
       throw std::range_error(field.name + " is too long");
   }
@@ -111,19 +131,23 @@ TEST(HppActor, AToldCallReachesAnotherPartition) {
   std::filesystem::remove_all(dir);
 }
 
-TEST(HppActor, AGeneratedClassBehavesLikeAPlainObjectOrIsRefused) {
+class GeneratedActors : public testing::TestWithParam<std::string> {};
+
+TEST_P(GeneratedActors, BehaveLikePlainObjectsOrAreRefused) {
+  const bool is_declared = GetParam() == "0.5";
+  const auto forms = static_cast<unsigned>(is_declared ? Form::kCount : Form::kSortedByRestore);
   std::string dir = testing::TempDir() + "aspen-actor-XXXXXX";
   ASSERT_NE(mkdtemp(dir.data()), nullptr);
   const char* given = getenv("ASPEN_ACTOR_CLASSES");  // NOLINT(concurrency-mt-unsafe): no thread runs yet
   const unsigned classes = given != nullptr ? static_cast<unsigned>(std::stoul(given)) : 40;
-  const aspen::Node node = aspen::open(dir + "/data", {.defaults = "0.4"}).get();
-  const std::vector<std::string> values{"", "a", "b", "a b", "longer"};
+  const aspen::Node node = aspen::open(dir + "/data", {.defaults = GetParam()}).get();
+  const std::vector<std::string> values{"", "a", "b", "ba", "a b", "longer"};
   size_t kept = 0, refused = 0;
   for (unsigned seed = 0; seed < classes; ++seed) {
     std::mt19937 random(seed);
     std::vector<Field> fields;
     for (size_t i = 0, count = 1 + (random() % 5); i < count; ++i) {
-      const auto form = static_cast<Form>(random() % static_cast<unsigned>(Form::kCount));
+      const auto form = static_cast<Form>(random() % forms);
       fields.push_back({"field" + std::to_string(i), form, values[random() % 3]});
     }
     const std::string kind = "class" + std::to_string(seed);
@@ -137,6 +161,8 @@ TEST(HppActor, AGeneratedClassBehavesLikeAPlainObjectOrIsRefused) {
       ++(reply ? kept : refused);
       if (reply) {
         ASSERT_EQ(*reply, plain[actor].set(field.name, value)) << "seed " << seed;
+      } else if (is_declared && field.form == Form::kHashSet) {
+        ASSERT_NE(std::string(reply.error().what()).find("write a hash table sorted"), std::string::npos);
       } else {
         ASSERT_GE(field.form, Form::kConstrained) << "seed " << seed << ": " << reply.error().what();
         ASSERT_NE(std::string(reply.error().what()).find(field.name), std::string::npos)
@@ -149,6 +175,8 @@ TEST(HppActor, AGeneratedClassBehavesLikeAPlainObjectOrIsRefused) {
   node.close().get();
   std::filesystem::remove_all(dir);
 }
+
+INSTANTIATE_TEST_SUITE_P(HppActor, GeneratedActors, testing::Values("0.4", "0.5"));
 
 // Its restore() sorts the state, so it overwrites a stored value with the same bytes in another order.
 struct Sorter : aspen::Actor {
