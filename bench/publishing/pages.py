@@ -83,6 +83,9 @@ def merged(benchmarks: Iterable[Rows]) -> Rows:
 def write(documents: Mapping[str, Any], folder: Path) -> None:
     """Reads the repository's pages, and writes them under `folder`."""
     rows = {name: rows_of(name, document) for name, document in documents.items()}
+    rows["vs_release"] = {
+        goal["row"]: {HEADINGS[goal["figure"]]: {"to 0.4": goal["ratio"]}} for goal in documents["vs_release"]["goals"]
+    }
     headlines = Headlines(merged(rows.values()))
     blocks = {"machine": " ".join(dict.fromkeys(document["machine"] for document in documents.values()))}
     peers = {row: rows["distance"].pop(row) for row in list(rows["distance"]) if row.startswith("memory")}
