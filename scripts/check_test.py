@@ -114,7 +114,8 @@ class CheckTest(Repository):
         self.commit("product", "new")
         self.assertRegex(self.call("check", "HEAD", status=1), "a +flaky")
         self.call("check", "--explain", "a/a1", " ", status=1)
-        self.call("check", "--explain", "a/a1", "the disk was full")
+        self.assertIn("a/a1: the disk was full", self.call("check", "--explain", "a/a1", "the disk was full"))
+        self.assertNotIn("a/a1", (self.root / "scripts/check_results.json").read_text())
         self.call("check", "--status")
 
     def test_a_failed_part_that_a_fix_divides_runs_as_its_pieces(self):

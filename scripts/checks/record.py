@@ -26,10 +26,11 @@ class Progress:
 
 @dataclass
 class Failure:
+    """An open one. Naming its cause removes it."""
+
     commit: str
     time: str
-    command: str
-    cause: str = ""  # it is open until this is given
+    command: str  # for bash, at the top of a checkout
 
 
 @dataclass
@@ -48,19 +49,15 @@ class Record:
     failures: dict[str, Failure] = field(default_factory=dict)  # by STAGE/PART, or soak/PART
     turns: dict[str, Turn] = field(default_factory=dict)
 
-    def open_failures(self) -> dict[str, Failure]:
-        return {name: failure for name, failure in self.failures.items() if not failure.cause}
-
     def add_failure(self, name: str, commit: str, command: str) -> None:
-        if name not in self.open_failures():
-            self.failures[name] = Failure(commit, now(), command)
+        self.failures.setdefault(name, Failure(commit, now(), command))
 
     def verdict(self, stage: str) -> str:
         if not (progress := self.stages.get(stage)):
             return "new"
         if progress.left:
             return min(progress.left.values(), key=("failed", "empty", "unfinished").index)
-        if any(name.startswith(f"{stage}/") for name in self.open_failures()):
+        if any(name.startswith(f"{stage}/") for name in self.failures):
             return "flaky"
         return "passed" if progress.ran > 0 else "empty"
 

@@ -101,7 +101,7 @@ def long_ctests(tree: Path) -> dict[str, str]:
             *test.get("command", unbuilt),
         ]
         command = " ".join('"' + re.sub(r'(["$`\\])', r"\\\1", word) + '"' for word in words)
-        commands[test["name"]] = command.replace(str(tree), "$PWD")
+        commands[test["name"]] = command.replace(str(tree), "$PWD").replace(f"{Path.home()}/", "$HOME/")
     # The first two stages cover these.
     return {name: command for name, command in commands.items() if not re.match(r"sim_|upgrade(_|$)", name)}
 
