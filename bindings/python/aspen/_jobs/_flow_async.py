@@ -21,7 +21,7 @@ from .._base._callables import awaited, is_async, require_run
 from .._base._durations import Duration
 from .._base._pool import RETRY_SECONDS, failed_starts
 from ._flow_base import Compensation, FlowBase, Selected, first_ended
-from ._flow_commands import Action, Command, Outcome
+from ._flow_commands import Action, Command, Outcome, read_actions
 from ._flow_handlers import in_handler
 from ._flow_loop import WrappedLoop, scope
 from ._flow_steps import Plain, Step, StepAttempt, StepPolicy, T, running_step, timed_thread
@@ -375,16 +375,16 @@ class AsyncWorkflow(FlowBase):
                 self._in_own_turn = True
                 actions = self._commands.turn.finish(await self._turn(is_local))
                 self._in_own_turn = is_local = False
-                if len(actions) == 1 and actions[0][0] < _native.JOBS_ACTION_KIND_RUN:
+                if len(actions) == 1 and actions[0].kind < _native.JOBS_ACTION_KIND_RUN:
                     routine.deliver_solo(actions[0])
-                elif len(actions) == 1 and actions[0][8] and command.step is not None:
-                    await self._try(actions[0], command.step, StepAttempt(self, actions[0][5], actions[0][7]))
+                elif len(actions) == 1 and actions[0].alone and command.step is not None:
+                    await self._try(actions[0], command.step, StepAttempt(self, actions[0].key, actions[0].attempt))
                 else:
                     routine.end_solo(actions)
         except asyncio.CancelledError:  # the turn may have succeeded anyway, and the engine does not repeat its actions
             if self._in_own_turn:
                 self._commands.set_withdrawn(command, True, _native.JOBS_CHANGE_ABANDON)
-                routine.end_solo(_native.read_jobs_action_list(self._last_turn))
+                routine.end_solo(read_actions(self._last_turn))
             raise
         finally:
             self._in_own_turn = False
@@ -495,29 +495,29 @@ class AsyncWorkflow(FlowBase):
         actions = [] if self._routine.solo is None else await self._routine.solo
         while True:
             for action in actions:
-                if action[0] < _native.JOBS_ACTION_KIND_RUN:
+                if action.kind < _native.JOBS_ACTION_KIND_RUN:
                     self._routine.deliver(action)
-                elif action[0] == _native.JOBS_ACTION_KIND_RUN:
+                elif action.kind == _native.JOBS_ACTION_KIND_RUN:
                     self._start_try(action)
-                elif action[0] == _native.JOBS_ACTION_KIND_STOP:
-                    self._stop_try(action[1])
+                elif action.kind == _native.JOBS_ACTION_KIND_STOP:
+                    self._stop_try(action.command)
                 else:
                     return action
             await self._routine.until_blocked()
             actions = self._commands.turn.finish(await self._turn(self._routine.outcome.order != 0))
 
     async def _compensate(self, action: Action) -> None:
-        running_step.set(StepAttempt(self, action[5], 1))
-        compensate = self._commands[action[1]].compensate
+        running_step.set(StepAttempt(self, action.key, 1))
+        compensate = self._commands[action.command].compensate
         assert compensate is not None
-        require_run(await awaited(compensate(action[2], action[3])), "the compensation")
+        require_run(await awaited(compensate(action.data, action.json)), "the compensation")
 
     def _start_try(self, action: Action) -> None:
-        step = self._commands[action[1]].step
+        step = self._commands[action.command].step
         assert step is not None
-        attempt, context = StepAttempt(self, action[5], action[7]), step.context.copy()
+        attempt, context = StepAttempt(self, action.key, action.attempt), step.context.copy()
         context.run(scope.set, None)
-        self._tries[action[1]] = (attempt, asyncio.create_task(self._try(action, step, attempt), context=context))
+        self._tries[action.command] = (attempt, asyncio.create_task(self._try(action, step, attempt), context=context))
 
     async def _try(self, action: Action, step: Step, attempt: StepAttempt) -> None:
         token = running_step.set(attempt)
@@ -532,7 +532,7 @@ class AsyncWorkflow(FlowBase):
             self._commands.complete(action, step, value)
         running_step.reset(token)
         if not attempt._stopped:
-            self._tries.pop(action[1], None)
+            self._tries.pop(action.command, None)
 
     def _stop_try(self, number: int) -> None:
         if (running := self._tries.pop(number, None)) is not None:

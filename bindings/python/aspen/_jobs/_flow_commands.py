@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Callable, Iterator
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from .. import _api_gen as _api
 from .. import _native
@@ -19,8 +19,6 @@ from ._flow_steps import Step, StepError
 from ._job_attempt import JobAttempt, PermanentError, Suspended
 from ._job_calls import encode
 
-# kind, command, data, json, text, key, number, attempt, alone, status, time_ms
-Action = tuple[int, int, bytes, bool, str, str, int, int, bool, int, int]
 Reader = Callable[[bytes, bool], Any]
 
 _PAYLOAD_CAUSE = 2**32 - 1
@@ -34,6 +32,26 @@ _NEVER_OPEN = frozenset(
         _native.JOBS_COMMAND_CONTINUE_AS_NEW,
     )
 )
+
+
+class Action(NamedTuple):
+    """An `aspen_jobs_action_t`."""
+
+    kind: int
+    command: int
+    data: bytes
+    json: bool
+    text: str
+    key: str
+    number: int
+    attempt: int
+    alone: bool
+    status: int
+    time_ms: int
+
+
+def read_actions(op: _native.Op) -> list[Action]:
+    return list(map(Action._make, _native.read_jobs_action_list(op)))
 
 
 class Outcome:
@@ -91,7 +109,7 @@ class Commands:
         self._order = itertools.count(1)
         self._failed: dict[int, int] = {}  # the numbers of commands, by the id of the error
         self._timeout = 0  # the command of the last `asyncio.timeout` that has fired
-        self.turn = Call(partial(_native.jobs_worker_turn, *self._of, 0), _native.read_jobs_action_list)
+        self.turn = Call(partial(_native.jobs_worker_turn, *self._of, 0), read_actions)
         self.conditions: dict[Outcome, Callable[[], object]] = {}
         self.open = 0  # without deadlines
         self.fenced = False  # nothing that the function does counts
@@ -150,7 +168,7 @@ class Commands:
                     return
                 error = failure
         elif kind == _native.JOBS_ACTION_KIND_ERROR:
-            error = make(action[9], text, "no", False)
+            error = make(action.status, text, "no", False)
         elif kind == _native.JOBS_ACTION_KIND_STEP_ERROR:
             error = StepError(text, command.name, data.decode(errors="replace"))
         elif kind == _native.JOBS_ACTION_KIND_RAISE and command.step is not None:
@@ -160,7 +178,7 @@ class Commands:
         if command.kind == _native.JOBS_COMMAND_DEADLINE and not command.name:
             self._timeout = number
         self.open -= command.counts_as_open and not command.withdrawn
-        command.step, command.is_request = None, action[6] != 0
+        command.step, command.is_request = None, action.number != 0
         self.settle(command, value, error)
 
     def settle(self, outcome: Outcome, value: object, error: BaseException | None) -> None:
@@ -210,15 +228,15 @@ class Commands:
         except Exception as error:
             self.fail(run, step, error)
         else:
-            _native.jobs_worker_complete(*self._of, run[1], run[6], _native.JOBS_TRY_RETURNED, *body, "")
+            _native.jobs_worker_complete(*self._of, run.command, run.number, _native.JOBS_TRY_RETURNED, *body, "")
 
     def fail(self, run: Action, step: Step, error: BaseException) -> None:
         step.error = error
         permanent = isinstance(error, PermanentError) or is_permanent(error)
         end = _native.JOBS_TRY_REJECTED if permanent else _native.JOBS_TRY_FAILED
-        is_recorded = self._steps_have_policy or self[run[1]].options is not None
+        is_recorded = self._steps_have_policy or self[run.command].options is not None
         trace = stack_of(error).encode(errors="replace") if is_recorded else b""
-        _native.jobs_worker_complete(*self._of, run[1], run[6], end, trace, False, describe(error))
+        _native.jobs_worker_complete(*self._of, run.command, run.number, end, trace, False, describe(error))
 
     def blame_payload(self, error: BaseException) -> None:
         self._failed[id(error)] = _PAYLOAD_CAUSE

@@ -224,11 +224,11 @@ class Routine:
     def deliver(self, action: Action) -> None:
         self._busy, self._timing = True, _native.JOBS_TIMING_TURN
         self._turns += 1
-        self._timers.freeze(action[10] / 1000)
+        self._timers.freeze(action.time_ms / 1000)
         self._context.run(self._commands.deliver, action)
 
     def deliver_solo(self, action: Action) -> None:
-        self._timers.freeze(action[10] / 1000)
+        self._timers.freeze(action.time_ms / 1000)
         self._commands.deliver(action)
 
     # ---- what the function calls ----

@@ -235,15 +235,15 @@ class Threads:
             return None
         for action in _run.run(self._commands.turn):
             with self._changed:
-                if action[0] < _native.JOBS_ACTION_KIND_RUN:
+                if action.kind < _native.JOBS_ACTION_KIND_RUN:
                     self._commands.deliver(action)
-                elif action[0] == _native.JOBS_ACTION_KIND_STOP:
-                    self._stop_try(action[1])
-                elif action[0] != _native.JOBS_ACTION_KIND_RUN:
+                elif action.kind == _native.JOBS_ACTION_KIND_STOP:
+                    self._stop_try(action.command)
+                elif action.kind != _native.JOBS_ACTION_KIND_RUN:
                     self._commands.fenced, self._last = True, action
-                elif self._commands[action[1]] in self._on_caller:
-                    self._on_caller[self._commands[action[1]]] = self._prepare_try(action)[2]
-                elif action[8] and self._commands[action[1]] in outcomes:
+                elif self._commands[action.command] in self._on_caller:
+                    self._on_caller[self._commands[action.command]] = self._prepare_try(action)[2]
+                elif action.alone and self._commands[action.command] in outcomes:
                     return self._prepare_try(action)[2]
                 else:
                     self._start_try(action)
@@ -268,7 +268,7 @@ class Threads:
                 self._drive(())
                 action, self._last = self._last, None
                 self._unwind_branches()
-                if action is None or action[0] != _native.JOBS_ACTION_KIND_COMPENSATE:
+                if action is None or action.kind != _native.JOBS_ACTION_KIND_COMPENSATE:
                     break
                 self._flow._begin_compensation()
                 outcome = self.run(partial(copy_context().run, self._compensate, action))
@@ -297,18 +297,18 @@ class Threads:
             pool.close()
 
     def _compensate(self, action: Action) -> None:
-        running_step.set(StepAttempt(self._flow, action[5], 1))
-        compensate = self._commands[action[1]].compensate
+        running_step.set(StepAttempt(self._flow, action.key, 1))
+        compensate = self._commands[action.command].compensate
         assert compensate is not None
-        require_run(Bridge(self._flow._loop).resolve(compensate(action[2], action[3])), "the compensation")
+        require_run(Bridge(self._flow._loop).resolve(compensate(action.data, action.json)), "the compensation")
 
     # ---- steps ----
 
     def _prepare_try(self, action: Action) -> tuple[Step, StepAttempt, Callable[[], None]]:
-        step = self._commands[action[1]].step
+        step = self._commands[action.command].step
         assert step is not None
-        attempt, bridge = (StepAttempt(self._flow, action[5], action[7]), Bridge(self._flow._loop))
-        self._tries[action[1]] = attempt, bridge
+        attempt, bridge = (StepAttempt(self._flow, action.key, action.attempt), Bridge(self._flow._loop))
+        self._tries[action.command] = attempt, bridge
         return step, attempt, partial(self._try, action, step, attempt, bridge)
 
     def _start_try(self, action: Action) -> None:
