@@ -130,7 +130,7 @@ void Router::learn_members(const MemberList& list) {
   }
 }
 
-// Who has left, and would be tried in vain.
+// Drops the idle peers that are no longer members, so that no request is sent to them.
 void Router::forget_others(const MemberList& list) {
   std::erase_if(order_, [&](const NodeId& node) {
     const bool gone = std::ranges::find(list.members, node, &LeaderHint::node) == list.members.end();

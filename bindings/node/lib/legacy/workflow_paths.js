@@ -60,7 +60,11 @@ function dropReturnedCalls(frames) {
   while (calls.length > 0 && !isInside(frames, calls[calls.length - 1].frames)) calls.pop();
 }
 
-/** @type {(link: Link, owner: Link) => boolean} what a winner's callback starts, such as a queue's next task, has not raced */
+/**
+ * Whether `link` took part in the settled race `owner`. A promise that the winner's callback makes, such as a queue's next
+ * task, comes too late for that.
+ * @type {(link: Link, owner: Link) => boolean}
+ */
 function hasLostIn(link, owner) {
   if (!owner.isRace || owner.settledTurn === undefined) return false;
   const turn = link.settledTurn ?? link.madeTurn;
