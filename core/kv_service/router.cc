@@ -380,46 +380,96 @@ std::string Router::why_unanswered(const NodeId& node, const Request& request, T
   return suspect ? silent + " (possibly no quorum)" : silent;
 }
 
+// What the attempts of one request have found out.
+struct Router::Attempts {
+  static constexpr const char* kNoQuorum = "; no quorum, or an election is in progress: no leader was found";
+
+  // The end of an error's message.
+  std::string why(net::Endpoint* endpoint) const {
+    const std::string quorum = leaderless ? kNoQuorum : "";
+    if (!last) return quorum + with_urls("", endpoint);
+    const std::string text = last->to_string();
+    const std::string both = refusal.empty() || refusal == text ? text : text + "; before: " + refusal;
+    return quorum + with_urls("; last: " + both, endpoint);
+  }
+
+  size_t number = 0;
+  rt::Backoff backoff{kBackoffMin, kBackoffMax};
+  std::optional<NodeId> before;
+  std::optional<Error> last;
+  std::string refusal;      // of a member that was reached; others that are silent, or do not lead, say less
+  bool leaderless = false;  // the last member that replied knew no leader
+  size_t refusals = 0;      // members in a row that will not have us
+  int hops = 0;             // hints followed without a pause: two members may each believe the other leads
+};
+
+NodeId Router::choose_target(const Request& request, Attempts& attempts) const {
+  const size_t attempt = attempts.number;
+  const bool first_here = reads_here_ && reads_keys(request.kind) && attempt == 0;
+  // This member may be cut off from those who know what is fresh enough.
+  const bool again_here = request.keyspace == kv::Keyspace::system || attempt % 2 == 0;
+  const bool stale_here =
+      request.freshness.stale() && (request.freshness.age_max == 0 ? again_here : attempt == 0);
+  if ((stale_here || first_here) && local_ != nullptr && !local_->has_stopped())
+    return attempts.before.emplace(self_);
+  // What any member can answer goes to a connected one every other time: it may keep naming a leader that
+  // is out of reach from here, and the turn of the members would begin behind that one again and again.
+  if ((request.freshness.stale() || !only_the_leader_answers(request.kind)) && attempt % 2 == 1) {
+    std::vector<NodeId> connected;
+    std::ranges::copy_if(order_, std::back_inserter(connected), [&](const NodeId& node) {
+      return node != attempts.before && peers_.at(node).streams.stream() != nullptr;
+    });
+    if (!connected.empty()) return connected[attempt / 2 % connected.size()];
+  }
+  return attempts.before.emplace(pick(attempts.before));
+}
+
+bool Router::note_failure(Attempts& attempts, const NodeId& target, const Response& response, bool reached) {
+  const Error& error = response.body.error();
+  // What one member cannot be asked for (another node has its address), others can; unless all say the same.
+  const bool permanent = !is_transient(error, Repeat::request);
+  const bool moved = members_are_searched && error.code == Code::WRONG_PEER;
+  if (reached) attempts.leaderless = error.code == Code::NOT_LEADER && !response.leader;
+  attempts.refusals = permanent && !moved ? attempts.refusals + 1 : 0;
+  if (permanent && (reached || attempts.refusals >= order_.size())) return false;
+  const Error& last = attempts.last.emplace(error.code, fmt::format("{}: {}", describe(target), error.message));
+  obstacle_ = attempts.leaderless ? Attempts::kNoQuorum : "; member " + last.message;
+  if (!reached) obstacle_ = with_urls(std::move(obstacle_), endpoint_);
+  if (permanent || (reached && error.code != Code::NOT_LEADER && error.code != Code::CONNECTION_LOST))
+    attempts.refusal = last.to_string();
+  log(LogLevel::debug, "request to {} is tried again: {}{}", target.short_string(), error.to_string(),
+      response.leader ? ", ask " + response.leader->node.short_string() : "");
+  if (leader_ == target && error.code != Code::OVERLOADED) leader_.reset();
+  return true;
+}
+
+bool Router::follow_hint(const LeaderHint& named, Error& last) {
+  learn(named.node, named.address);
+  if (!avoided(named.node)) {
+    set_leader(named.node);
+    return true;
+  }
+  last.message += fmt::format("; the leader, {}, does not answer this node", describe(named.node));
+  obstacle_ = "; member " + last.message;
+  if (endpoint_->find_open(named.node) != nullptr) (void)endpoint_->connect(named.node, named.address);
+  return false;
+}
+
+rt::Task<Result<>> Router::back_off(rt::Cx& cx, DurationNs time, const Request& request, Traffic traffic,
+                                    const Error& error, WriteSessions::Write* write) {
+  if (traffic == Traffic::control) co_return co_await cx.sleep(time);
+  if (!module::is_disk_full(error)) co_return co_await retries_.wait(cx, time, request.body.size());
+  if (write != nullptr) write->step_aside();  // for writes that free space
+  const TimeNs last_try = cx.deadline() == kNever ? kNever : cx.deadline() - (2 * kReportTime);
+  co_return co_await full_disk_retries_.wait(cx, time, request.body.size(), last_try);
+}
+
 rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_applied,
                                       WriteSessions::Write* write) {
   const Traffic traffic = write != nullptr && write->is_large() ? Traffic::large_writes : traffic_of(request);
-  rt::Backoff backoff(kBackoffMin, kBackoffMax);
-  std::optional<Error> last;
-  std::string refusal;  // of a member that was reached; others that are silent, or do not lead, say less
-  auto why = [this, &last, &refusal] {
-    if (!last) return with_urls("", endpoint_);
-    const std::string text = last->to_string();
-    return with_urls("; last: " + (refusal.empty() || refusal == text ? text : text + "; before: " + refusal),
-                     endpoint_);
-  };
-  constexpr const char* kNoQuorum = "; no quorum, or an election is in progress: no leader was found";
-  bool leaderless = false;  // the last member that replied knew no leader
-  std::optional<NodeId> before;
-  size_t refusals = 0;  // members in a row that will not have us
-  int hops = 0;         // hints followed without a pause: two members may each believe the other leads
-  for (size_t attempt = 0;; ++attempt) {
+  for (Attempts attempts;; ++attempts.number) {
     if (ASPEN_BUGGIFY("node-router-forgets-leader")) leader_.reset();
-    bool first_here = reads_here_ && reads_keys(request.kind) && attempt == 0;
-    // This member may be cut off from those who know what is fresh enough.
-    const bool again_here = request.keyspace == kv::Keyspace::system || attempt % 2 == 0;
-    bool stale_here =
-        request.freshness.stale() && (request.freshness.age_max == 0 ? again_here : attempt == 0);
-    bool here = (stale_here || first_here) && local_ != nullptr && !local_->has_stopped();
-    NodeId target = here ? self_ : pick(before);
-    // What any member can answer goes to a connected one every other time: it may keep naming a leader that
-    // is out of reach from here, and the turn of the members would begin behind that one again and again.
-    const bool anybody = request.freshness.stale() || !only_the_leader_answers(request.kind);
-    std::vector<NodeId> connected;
-    if (anybody && !here && attempt % 2 == 1) {
-      std::ranges::copy_if(order_, std::back_inserter(connected), [&](const NodeId& node) {
-        return node != before && peers_.at(node).streams.stream() != nullptr;
-      });
-    }
-    if (connected.empty()) {
-      before = target;
-    } else {
-      target = connected[attempt / 2 % connected.size()];
-    }
+    NodeId target = choose_target(request, attempts);
     if (target == self_ && local_ == nullptr) co_return fail(Code::UNAVAILABLE, "this node knows no member");
     bool reached = false;
     DurationNs patience = ASPEN_BUGGIFY("node-router-impatient") ? kImpatience : kNoPatience;
@@ -445,52 +495,17 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
     if (auto cancelled = cx.checkpoint(); !cancelled) {
       const std::string silence =
           reached ? why_unanswered(target, request, traffic, asked_at) : "which is unreachable";
-      co_return fail(cancelled.error().code, "{}, waiting for member {}, {}{}{}", cancelled.error().message,
-                     describe(target), silence, leaderless ? kNoQuorum : "", why());
+      co_return fail(cancelled.error().code, "{}, waiting for member {}, {}{}", cancelled.error().message,
+                     describe(target), silence, attempts.why(endpoint_));
     }
-    // What one member cannot be asked for (another node has its address), others can; unless all say the
-    // same.
-    bool permanent = !is_transient(error, Repeat::request);
-    const bool moved = members_are_searched && error.code == Code::WRONG_PEER;
-    if (reached) leaderless = error.code == Code::NOT_LEADER && !response.leader;
-    refusals = permanent && !moved ? refusals + 1 : 0;
-    if (permanent && (reached || refusals >= order_.size())) co_return std::unexpected(error);
-    last = Error(error.code, fmt::format("{}: {}", describe(target), error.message));
-    obstacle_ = leaderless ? kNoQuorum : "; member " + last->message;
-    if (!reached) obstacle_ = with_urls(std::move(obstacle_), endpoint_);
-    if (permanent || (reached && error.code != Code::NOT_LEADER && error.code != Code::CONNECTION_LOST)) {
-      refusal = last->to_string();
-    }
-    log(LogLevel::debug, "request to {} is tried again: {}{}", target.short_string(), error.to_string(),
-        response.leader ? ", ask " + response.leader->node.short_string() : "");
-    if (leader_ == target && error.code != Code::OVERLOADED) leader_.reset();
-    if (response.leader && response.leader->node != target) {
-      const LeaderHint& named = *response.leader;
-      learn(named.node, named.address);
-      if (avoided(named.node)) {
-        last->message += fmt::format("; the leader, {}, does not answer this node", describe(named.node));
-        obstacle_ = "; member " + last->message;
-        if (endpoint_->find_open(named.node) != nullptr) (void)endpoint_->connect(named.node, named.address);
-      } else {
-        set_leader(named.node);
-        if (++hops <= kHopsMax) continue;
-      }
-    }
-    hops = 0;
-    if (module::is_disk_full(error) && gives_up_on_full_disk(cx, request, backoff.peek()))
+    if (!note_failure(attempts, target, response, reached)) co_return std::unexpected(error);
+    const bool has_hint = response.leader && response.leader->node != target;
+    if (has_hint && follow_hint(*response.leader, *attempts.last) && ++attempts.hops <= kHopsMax) continue;
+    attempts.hops = 0;
+    if (module::is_disk_full(error) && gives_up_on_full_disk(cx, request, attempts.backoff.peek()))
       co_return fail(error.code, "member {}: {}", target.short_string(), error.message);
-    Result<> slept;
-    if (traffic == Traffic::control) {
-      slept = co_await cx.sleep(backoff.next());
-    } else if (module::is_disk_full(error)) {
-      if (write != nullptr) write->step_aside();  // for writes that free space
-      const TimeNs last_try = cx.deadline() == kNever ? kNever : cx.deadline() - (2 * kReportTime);
-      slept = co_await full_disk_retries_.wait(cx, backoff.next(), request.body.size(), last_try);
-    } else {
-      slept = co_await retries_.wait(cx, backoff.next(), request.body.size());
-    }
-    if (!slept)
-      co_return fail(slept.error().code, "{}{}{}", slept.error().message, leaderless ? kNoQuorum : "", why());
+    const Result<> slept = co_await back_off(cx, attempts.backoff.next(), request, traffic, error, write);
+    if (!slept) co_return fail(slept.error().code, "{}{}", slept.error().message, attempts.why(endpoint_));
     ASPEN_CO_CHECK(may_retry());
   }
 }

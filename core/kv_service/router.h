@@ -137,12 +137,20 @@ class Router final : public MemberAccess {
     MemberStreams streams;
     std::vector<rt::Oneshot<Result<>>*> connecting;  // calls that wait for the stream
   };
+  struct Attempts;
 
   rt::Task<Result<kv::WriteReply>> write_expiring(rt::Cx& cx, kv::Command command);
   template <typename Reply>
   rt::Task<Result<Reply>> in_session(rt::Cx& cx, kv::Command command, Result<Reply> (*decode)(BytesView));
   rt::Task<Result<Bytes>> route(rt::Cx& cx, Request request, bool& maybe_applied,
                                 WriteSessions::Write* write = nullptr);
+  NodeId choose_target(const Request& request, Attempts& attempts) const;
+  // False if no further attempt can succeed.
+  bool note_failure(Attempts& attempts, const NodeId& target, const Response& response, bool reached);
+  // False if the named leader is avoided. `last` then says so.
+  bool follow_hint(const LeaderHint& named, Error& last);
+  rt::Task<Result<>> back_off(rt::Cx& cx, DurationNs time, const Request& request, Traffic traffic,
+                              const Error& error, WriteSessions::Write* write);
   rt::Task<Response> ask(rt::Cx& cx, const NodeId& node, const Request& request, DurationNs patience,
                          bool& reached, Traffic traffic = Traffic::control);
   // Why a member that was reached has not answered since `asked_at`.
