@@ -1,6 +1,7 @@
 """The npm package in JavaScript runtimes, test runners, bundlers and package managers."""
 
 import os
+import re
 import shutil
 
 import pytest
@@ -15,6 +16,18 @@ RUNTIMES = {
     "bun": [MODULES / "bun/bin/bun", "--no-install", "--expose-gc"],
 }
 BUNDLE = [BIN / "esbuild", "tour.mjs", "--bundle", "--minify", "--platform=node"]
+FAILED_BRANCH = r"aspen: job \S+ warns: a branch has failed, and nothing has awaited it: .*declined"
+# The warnings that these programs provoke.
+WARNINGS = {
+    "branches.cjs": FAILED_BRANCH,
+    "realms.cjs": FAILED_BRANCH,
+    "losers.cjs": r"aspen: job \S+ is paused, .* lost a race.*|.*\[ASPEN_WORKFLOW\] .* lost a race.*|\(Use `bun --trace.*",
+}
+UNSAVED = r"aspen: daemon \S+ (was not saved at exit: this runtime cannot|is closed without a checkpoint).*"
+
+
+def without(warning, output):
+    return re.sub(f"^({warning})\n", "", output, flags=re.MULTILINE) if warning else output
 
 
 @pytest.mark.parametrize("runtime", RUNTIMES)
@@ -23,7 +36,8 @@ BUNDLE = [BIN / "esbuild", "tour.mjs", "--bundle", "--minify", "--platform=node"
     ["tour.mjs", "branches.cjs", "collection.cjs", "contexts.cjs", "losers.cjs", "realms.cjs", "second_load.cjs"],
 )
 def test_program(here, runtime, program):
-    assert here(*RUNTIMES[runtime], program) == "ok\n"
+    warning = UNSAVED if (runtime, program) == ("bun", "contexts.cjs") else WARNINGS.get(program)
+    assert without(warning, here(*RUNTIMES[runtime], program)) == "ok\n"
 
 
 @pytest.mark.parametrize("runtime", RUNTIMES)
@@ -37,7 +51,7 @@ def test_a_rejection_after_a_workflow_ends_the_process(here, runtime):
 
 
 def test_losers_without_call_stacks(here):
-    assert here("node", "losers.cjs", "frozen") == "ok\n"
+    assert without(WARNINGS["losers.cjs"], here("node", "losers.cjs", "frozen")) == "ok\n"
 
 
 def test_two_installed_copies(here, project, tmp_path):
