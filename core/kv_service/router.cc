@@ -432,7 +432,8 @@ bool Router::note_failure(Attempts& attempts, const NodeId& target, const Respon
   if (reached) attempts.leaderless = error.code == Code::NOT_LEADER && !response.leader;
   attempts.refusals = permanent && !moved ? attempts.refusals + 1 : 0;
   if (permanent && (reached || attempts.refusals >= order_.size())) return false;
-  const Error& last = attempts.last.emplace(error.code, fmt::format("{}: {}", describe(target), error.message));
+  const Error& last =
+      attempts.last.emplace(error.code, fmt::format("{}: {}", describe(target), error.message));
   obstacle_ = attempts.leaderless ? Attempts::kNoQuorum : "; member " + last.message;
   if (!reached) obstacle_ = with_urls(std::move(obstacle_), endpoint_);
   if (permanent || (reached && error.code != Code::NOT_LEADER && error.code != Code::CONNECTION_LOST))

@@ -72,7 +72,7 @@ rt::Task<Result<>> Handover::run(rt::Cx& cx) {
 }
 
 bool Handover::is_behind() {
-  if (absences_.look().empty() || ASPEN_MUTANT("channel-absent-keeper-stays-behind")) return false;
+  if (member_contacts_.look().empty() || ASPEN_MUTANT("channel-absent-keeper-stays-behind")) return false;
   returned_.notify_all();
   return true;
 }
@@ -80,18 +80,19 @@ bool Handover::is_behind() {
 rt::Task<Result<>> Handover::watch(rt::Cx& cx) {
   for (;;) {
     is_behind();
-    ASPEN_CO_CHECK(co_await cx.sleep(Absences::kLookInterval));
+    ASPEN_CO_CHECK(co_await cx.sleep(MemberContacts::kLookInterval));
   }
 }
 
 rt::Task<Result<>> Handover::reconcile(rt::Cx& cx) {
   for (;;) {
     ASPEN_CO_CHECK(co_await returned_.wait(cx));
-    const std::map<NodeId, TimeNs> returned = absences_.look();
+    const std::map<NodeId, TimeNs> returned = member_contacts_.look();
     for (const auto& [member, apart_at] : returned) {
       const auto merge = [this, from = member](rt::Cx& task) { return merge_from(task, from); };
       const Result<bool> whole = co_await rt::timeout(cx, kHistoryTime, merge);
-      if (whole && (*whole || cx.now() - apart_at >= kPolicyLagTime)) absences_.settle(member, apart_at);
+      if (whole && (*whole || cx.now() - apart_at >= kPolicyLagTime))
+        member_contacts_.settle(member, apart_at);
     }
   }
 }
@@ -130,7 +131,7 @@ rt::Task<Result<bool>> Handover::copy(rt::Cx& cx) {
     if (!fetched) co_return false;
     ASPEN_CO_CHECK(co_await keeper_.catch_up(cx));
     ASPEN_CO_CHECK(co_await adopt(cx, keeper_.retained(), std::move(fetched->all)));
-    absences_.add_all_except(fetched->keeper);  // which may be behind itself
+    member_contacts_.add_all_except(fetched->keeper);  // which may be behind itself
     if (!fetched->capped && pattern == ">") break;
   }
   co_return true;

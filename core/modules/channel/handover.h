@@ -8,8 +8,8 @@
 #pragma once
 
 #include "core/module/custodian.h"
-#include "core/modules/channel/absences.h"
 #include "core/modules/channel/keeper.h"
+#include "core/modules/channel/member_contacts.h"
 
 namespace aspen::channel {
 
@@ -42,7 +42,7 @@ class Handover final : public module::Custodian {
   PolicyStore& policies_;
   Subscriber& subscriber_;
   Keeper& keeper_;
-  Absences absences_{context_, mesh_};
+  MemberContacts member_contacts_{context_, mesh_};
   rt::Notify returned_;
   std::vector<std::string> patterns_;  // of the policies whose messages it has yet to copy
 };

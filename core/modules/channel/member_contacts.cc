@@ -1,4 +1,4 @@
-#include "core/modules/channel/absences.h"
+#include "core/modules/channel/member_contacts.h"
 
 #include "core/module/peer_table.h"
 #include "core/modules/channel/history_fetch.h"
@@ -11,7 +11,7 @@ constexpr DurationNs kApartTime = kFreezeTime / 2;
 
 }  // namespace
 
-std::map<NodeId, TimeNs> Absences::look() {
+std::map<NodeId, TimeNs> MemberContacts::look() {
   const TimeNs now = context_.executor.now();
   const auto before = std::exchange(contacts_, {});
   std::map<NodeId, TimeNs> returned;
@@ -32,14 +32,14 @@ std::map<NodeId, TimeNs> Absences::look() {
   return returned;
 }
 
-void Absences::add_all_except(const NodeId& node) {
+void MemberContacts::add_all_except(const NodeId& node) {
   look();
   for (auto& [member, contact] : contacts_) {
     if (member != node) contact.apart_at = context_.executor.now();
   }
 }
 
-void Absences::settle(const NodeId& node, TimeNs apart_at) {
+void MemberContacts::settle(const NodeId& node, TimeNs apart_at) {
   const auto contact = contacts_.find(node);
   if (contact != contacts_.end() && contact->second.apart_at == apart_at) contact->second.apart_at.reset();
 }

@@ -8,11 +8,11 @@
 
 namespace aspen::channel {
 
-class Absences {
+class MemberContacts {
  public:
   static constexpr DurationNs kLookInterval = 500 * kMillisecond;
 
-  Absences(const module::Context& context, const mesh::Mesh& mesh) : context_(context), mesh_(mesh) {}
+  MemberContacts(const module::Context& context, const mesh::Mesh& mesh) : context_(context), mesh_(mesh) {}
 
   // Returns the members that answer again, and when each was last apart. Call it every kLookInterval: a
   // longer gap counts as a pause.

@@ -43,7 +43,7 @@ std::optional<Callback> count_restart(Record& record) {
   return culprit;
 }
 
-void acquit(Record& record) {
+void clear_blame(Record& record) {
   record.recoveries = 0;
   for (const Callback callback : kOwnCallbacks) suspect_of(record, callback) = {};
 }

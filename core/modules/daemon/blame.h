@@ -24,7 +24,7 @@ inline constexpr uint32_t kNamedByOperator = kAttemptsMax + 1;
 // Counts a restart, and returns the culprit of the deaths so far, if there is one.
 std::optional<Callback> count_restart(Record& record);
 // The daemon left its host in good order.
-void acquit(Record& record);
+void clear_blame(Record& record);
 
 // Whether the restart names its callbacks.
 inline bool probes(const Record& record) {

@@ -210,7 +210,7 @@ class Instance : public std::enable_shared_from_this<Instance> {
 
   // instance_crash.cc: exits, crashes and restarts.
   rt::Task<Result<>> recover(rt::Cx& cx, Stored from);
-  rt::Task<Result<>> convict(rt::Cx& cx, Callback culprit);
+  rt::Task<Result<>> handle_culprit(rt::Cx& cx, Callback culprit);
   void check_event_time();
   rt::Task<Result<>> leave(rt::Cx& cx, Verdict verdict);
   rt::Task<Result<>> crash(rt::Cx& cx, Verdict verdict);
@@ -278,7 +278,7 @@ class Instance : public std::enable_shared_from_this<Instance> {
   TimeNs initialize_by_ = 0;
   uint64_t restored_bytes_ = 0;
 
-  Turns::Turn shared_turn_;
+  ProbeGate::Turn shared_turn_;
   std::string waits_for_;  // the daemon that its replay has been calling for a while
   bool broke_cycle_ = false;
   bool reporting_ = false;

@@ -7,7 +7,7 @@ namespace aspen::daemon {
 rt::Task<Result<>> Instance::recover(rt::Cx& cx, Stored from) {
   const std::optional<Callback> culprit = count_restart(from.record);
   ASPEN_CO_CHECK(co_await acquire(cx, std::move(from), Phase::recovering));
-  if (culprit) ASPEN_CO_CHECK(co_await convict(cx, *culprit));
+  if (culprit) ASPEN_CO_CHECK(co_await handle_culprit(cx, *culprit));
   checkpoints_.probe_next();
   if (how_ == Start::follower) {
     ASPEN_CO_CHECK(co_await open_gate(cx, Processor::kOpen));
@@ -49,7 +49,7 @@ rt::Task<Result<>> Instance::recover(rt::Cx& cx, Stored from) {
 }
 
 // An input that has never been survived is set aside. Anything else stops the daemon.
-rt::Task<Result<>> Instance::convict(rt::Cx& cx, Callback culprit) {
+rt::Task<Result<>> Instance::handle_culprit(rt::Cx& cx, Callback culprit) {
   const Suspect suspect = suspect_of(from_.record, culprit);
   std::string reason = fmt::format("its {} kept killing its host", to_string(culprit));
   if (culprit == Callback::process) {
@@ -183,7 +183,7 @@ rt::Task<Result<>> Instance::release(rt::Cx& cx, std::function<void(Record&)> ch
   for (;;) {
     ASPEN_CO_TRY(Stored stored, co_await storage_.read(cx));
     if (stored.owner != owner_) break;
-    acquit(stored.record);
+    clear_blame(stored.record);
     stored.record.notes.trouble = Trouble::none;
     stored.record.failure.reset();
     deliveries_.write_to(stored.record);

@@ -48,7 +48,7 @@ rt::Task<Result<>> Instance::prepare_shutdown(rt::Cx& cx, bool moves) {
   }
   if (leaving_) co_return co_await until(cx, [] { return false; });
   // This is no death.
-  if (!serving()) co_return co_await storage_.update(cx, owner_, acquit);
+  if (!serving()) co_return co_await storage_.update(cx, owner_, clear_blame);
   control(EventKind::shutdown);
   log_until_ = kNever;
   // A full disk may refuse the last inputs.

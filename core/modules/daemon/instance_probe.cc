@@ -8,15 +8,15 @@ rt::Task<Result<>> Instance::probe(rt::Cx& cx, Callback callback, uint64_t posit
   const Suspect suspect = next_attempt(from_.record, callback, position);
   const bool decisive = suspect.attempts >= deaths_max(settings());
   if (decisive) shared_turn_.reset();
-  Turns::Turn turn = shared_turn_;
+  ProbeGate::Turn turn = shared_turn_;
   if (!turn) {
-    ASPEN_CO_TRY(turn, co_await services_.turns.take(cx, decisive));
+    ASPEN_CO_TRY(turn, co_await services_.probe_gate.take(cx, decisive));
   }
   ASPEN_CO_CHECK(cx.checkpoint());
   if (!decisive) shared_turn_ = turn;
   ASPEN_CO_CHECK(co_await name_suspect(cx, callback, suspect));
   const auto give_way = [&](rt::Cx& task) -> rt::Task<Result<>> {
-    ASPEN_CO_CHECK(co_await services_.turns.wait_until_wanted(task));
+    ASPEN_CO_CHECK(co_await services_.probe_gate.wait_until_wanted(task));
     ASPEN_CO_CHECK(co_await name_suspect(task, callback, {position, suspect.attempts - 1, false}));
     turn.reset();
     co_return co_await until(task, [] { return false; });

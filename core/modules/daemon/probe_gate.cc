@@ -1,8 +1,8 @@
-#include "core/modules/daemon/turns.h"
+#include "core/modules/daemon/probe_gate.h"
 
 namespace aspen::daemon {
 
-Turns::Turn Turns::count(size_t& counter) {
+ProbeGate::Turn ProbeGate::count(size_t& counter) {
   ++counter;
   changed_.notify_all();
   return {&counter, [this](size_t* counted) {
@@ -11,7 +11,7 @@ Turns::Turn Turns::count(size_t& counter) {
           }};
 }
 
-rt::Task<Result<Turns::Turn>> Turns::take(rt::Cx& cx, bool alone) {
+rt::Task<Result<ProbeGate::Turn>> ProbeGate::take(rt::Cx& cx, bool alone) {
   const Turn wanting = count(alone ? want_alone_ : want_share_);
   const TimeNs give_up = alone ? cx.after(kProbeTimeMax) : 0;
   while (alone_ > 0 || (sharing_ + want_share_ > 0 && cx.now() < give_up))
@@ -19,7 +19,7 @@ rt::Task<Result<Turns::Turn>> Turns::take(rt::Cx& cx, bool alone) {
   co_return count(alone ? alone_ : sharing_);
 }
 
-rt::Task<Result<>> Turns::wait_until_wanted(rt::Cx& cx) {
+rt::Task<Result<>> ProbeGate::wait_until_wanted(rt::Cx& cx) {
   for (const TimeNs began = cx.now();;) {
     TimeNs at = want_alone_ > 0 ? began + kProbeTimeMax : kNever;
     if (want_share_ > 0) at = began + kProbeGraceTime;

@@ -1,6 +1,6 @@
 // Keeps the probes of one host apart, so that its death is blamed on one daemon; see blame.h.
 //
-// Probes run side by side. Only the attempt that would convict a callback runs alone, and it gives way if it
+// Probes run side by side. Only the attempt that would blame a callback runs alone, and it gives way if it
 // takes long: one daemon's replay never waits for the end of another's.
 //
 // Thread safety: none; the engine thread.
@@ -10,7 +10,7 @@
 
 namespace aspen::daemon {
 
-class Turns {
+class ProbeGate {
  public:
   using Turn = std::shared_ptr<void>;  // ends with its last copy
 

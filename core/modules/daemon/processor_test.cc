@@ -255,7 +255,7 @@ TEST(Processor, SaysWhenACheckpointIsDue) {
   }
 }
 
-TEST(Blame, EachCallbackIsConvictedAtTheStatedDeath) {
+TEST(Blame, EachCallbackIsBlamedAtTheStatedDeath) {
   for (const uint32_t attempts_max : {0U, 7U}) {
     for (const Callback killer :
          {Callback::constructor, Callback::restore, Callback::process, Callback::snapshot}) {
@@ -276,7 +276,7 @@ TEST(Blame, EachCallbackIsConvictedAtTheStatedDeath) {
 TEST(Blame, AnotherEventOrAnOrderlyCloseStartsTheCountAgain) {
   Record record{.kind = {}, .recoveries = 1, .suspect = {5, kHostDeathsDefault, true}};
   EXPECT_LT(next_attempt(record, Callback::process, 6).attempts, kHostDeathsDefault);
-  acquit(record);
+  clear_blame(record);
   EXPECT_FALSE(count_restart(record));
   EXPECT_FALSE(probes(record));
 }

@@ -4,8 +4,8 @@
 #include "core/module/series.h"
 #include "core/modules/channel/channels.h"
 #include "core/modules/daemon/links.h"
+#include "core/modules/daemon/probe_gate.h"
 #include "core/modules/daemon/storage.h"
-#include "core/modules/daemon/turns.h"
 #include "core/rt/window.h"
 
 namespace aspen::eventlog {
@@ -58,7 +58,7 @@ struct Services {
   Links links;
   TaskSet tasks;  // cancelled when the module stops
   Senders senders{*this};
-  Turns turns = {};
+  ProbeGate probe_gate = {};
   rt::Window restoring{node.executor, "restoring daemons", {.bytes = kRestoringBytesMax}};
   Totals totals = {};
   ShareCounts buffered = {};    // bytes, of kHostBufferBytes

@@ -449,8 +449,9 @@ void Worker::fail(uint64_t token, std::string error, bool permanent, std::string
   // says.
   if (attempt->revoked)
     return finish(token, {.ending = board::Ending::failure, .text = "its worker lost its lease"});
-  const Aftermath aftermath = attempt->run != nullptr ? attempt->run->aftermath(permanent) : Aftermath::retry;
-  permanent = attempt->run != nullptr ? aftermath == Aftermath::give_up : permanent;
+  const FailureAction failure_action =
+      attempt->run != nullptr ? attempt->run->failure_action(permanent) : FailureAction::retry;
+  permanent = attempt->run != nullptr ? failure_action == FailureAction::give_up : permanent;
   std::string kept = bounded_trace(trace);
   if (!logged && !kept.empty()) log(token, kept);
   // The stop may be the cause: it withdraws the program's services, and its signal reaches child processes.
@@ -458,7 +459,8 @@ void Worker::fail(uint64_t token, std::string error, bool permanent, std::string
   board::Finish failure{.ending = permanent ? board::Ending::rejection : board::Ending::failure,
                         .result = {std::move(kept)},
                         .text = std::move(error)};
-  if (aftermath >= Aftermath::pause_at_last) return fail_or_pause(token, std::move(failure), aftermath);
+  if (failure_action >= FailureAction::pause_at_last)
+    return fail_or_pause(token, std::move(failure), failure_action);
   finish(token, std::move(failure));
 }
 

@@ -186,7 +186,7 @@ class Worker : public std::enable_shared_from_this<Worker> {
   void warn_node(uint64_t id, const std::string& text);
   void announce_pause(uint64_t id, const RunRules& rules, const std::string& error);
   // Fails the attempt with `failure`, or pauses the run if the job would give up.
-  void fail_or_pause(uint64_t token, board::Finish failure, Aftermath aftermath);
+  void fail_or_pause(uint64_t token, board::Finish failure, FailureAction failure_action);
 
   // In unordered/waits.cc. Begins a step that the board records, and unless it is stopped or skipped calls
   // `then`, for which the attempt exists.

@@ -53,7 +53,7 @@ void Worker::announce_pause(uint64_t id, const RunRules& rules, const std::strin
 
 // Only the job's row knows whether this is its last attempt. If that cannot be read, a pause is the safe
 // choice.
-void Worker::fail_or_pause(uint64_t token, board::Finish failure, Aftermath aftermath) {
+void Worker::fail_or_pause(uint64_t token, board::Finish failure, FailureAction failure_action) {
   Attempt& attempt = *find(token);
   attempt.uploading = true;
   attempt.run->fence();
@@ -61,14 +61,15 @@ void Worker::fail_or_pause(uint64_t token, board::Finish failure, Aftermath afte
   services_.context.background.spawn(
       "workflow failure",
       [self = shared_from_this(), this, token, key, failure = std::move(failure),
-       aftermath](rt::Cx& cx) mutable -> rt::Task<Result<>> {
+       failure_action](rt::Cx& cx) mutable -> rt::Task<Result<>> {
         const Result<kv::GetReply> got = co_await services_.context.store->get(cx, {key});
         ASPEN_CO_CHECK(cx.checkpoint());
         if (!attempts_.contains(token)) co_return Result<>();
         attempts_.at(token).uploading = false;
         const auto job = codec::decode<board::JobRow>(got && got->record ? got->record->value : "", "job");
-        uint32_t attempts = job && aftermath != Aftermath::pause ? job->policy.attempts_max : 0;
-        if (aftermath == Aftermath::pause_soon) attempts = std::min(attempts, board::kAttemptsDefault);
+        uint32_t attempts = job && failure_action != FailureAction::pause ? job->policy.attempts_max : 0;
+        if (failure_action == FailureAction::pause_soon)
+          attempts = std::min(attempts, board::kAttemptsDefault);
         if (job && job->failures + 1 < attempts) {
           finish(token, std::move(failure));
         } else {

@@ -142,7 +142,7 @@ class Paths {
       for (const next of link.listeners.size > 0 ? link.listeners : [link.owner]) links.add(next);
       if (!link.racesFor || link.listeners.size > 0) continue;
       link.racesFor = undefined;
-      this.#acquit(link);
+      this.#clearSuspicion(link);
     }
   }
 
@@ -212,11 +212,11 @@ class Paths {
   #listen(link, source) {
     if (enclosingCall(link) === source) return;  // an async function is also the parent of what it awaits
     source.listeners.add(link);
-    if (source.takers && !lostPaths(link)) this.#acquit(source);
+    if (source.takers && !lostPaths(link)) this.#clearSuspicion(source);
   }
 
   /** @param {Link} link */
-  #acquit(link) {
+  #clearSuspicion(link) {
     for (const wait of link.takers?.splice(0) ?? []) this.#takers.delete(wait);
   }
 }

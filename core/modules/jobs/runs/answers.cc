@@ -8,10 +8,10 @@
 namespace aspen::jobs {
 
 void Turns::reply(Completion completion, uint64_t cause) {
-  Issued* one = commitments_.find(completion.command);
+  Issued* one = open_commands_.find(completion.command);
   if (ended_ || options_.reviews || one == nullptr || !one->command.is_handled) return;
   const std::string& name = one->command.name;
-  const Issued* failed = commitments_.find(cause);
+  const Issued* failed = open_commands_.find(cause);
   const bool is_recorded = failed != nullptr && failed->record != nullptr && failed->record->last_event &&
                            scope_.events[*failed->record->last_event].entry.kind == EntryKind::outcome &&
                            !has_value(*failed);

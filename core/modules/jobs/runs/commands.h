@@ -52,7 +52,7 @@ enum class ActionKind : uint8_t {
 inline constexpr uint64_t kPayloadCause = UINT32_MAX;
 
 // What becomes of an attempt that has failed.
-enum class Aftermath : uint8_t {
+enum class FailureAction : uint8_t {
   retry,          // while the job has attempts
   give_up,        // without further attempts
   pause_at_last,  // retry, and pause instead of giving up

@@ -18,14 +18,14 @@ bool Turns::place_loose_sleep(Command& command) {
   // Beside other commands, a short one is a deadline.
   const bool is_long = command.kind == CommandKind::sleep;
   const Record* other = due_record(is_long ? board::kDeadlineName : board::kSleepName);
-  if (other == nullptr || !other->loose) return !is_long || commitments_.has_open();
+  if (other == nullptr || !other->loose) return !is_long || open_commands_.has_open();
   command.kind = is_long ? CommandKind::deadline : CommandKind::sleep;
   return true;
 }
 
 void Turns::pass_loose_sleeps(bool slept) {
   if (!options_.rules.strict && !options_.reviews) return;
-  while (is_missing() && !commitments_.has_open()) {
+  while (is_missing() && !open_commands_.has_open()) {
     const Record* sleep = due_record(board::kSleepName);
     if (sleep == nullptr || !(sleep->loose || slept) ||
         sleep->last_event.value_or(scope_.events.size()) != turn_)

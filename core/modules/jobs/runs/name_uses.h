@@ -9,7 +9,7 @@
 
 #include <map>
 
-#include "core/modules/jobs/runs/commitments.h"
+#include "core/modules/jobs/runs/open_commands.h"
 
 namespace aspen::jobs {
 

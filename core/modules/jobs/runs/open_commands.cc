@@ -1,4 +1,4 @@
-#include "core/modules/jobs/runs/commitments.h"
+#include "core/modules/jobs/runs/open_commands.h"
 
 #include "core/base/assert.h"
 #include "core/base/mutant.h"
@@ -32,7 +32,7 @@ std::string describe(const Issued& one) {
                                    : fmt::format("{} at {}", what, board::cut_text(one.command.place, 200));
 }
 
-Issued& Commitments::add(Command command) {
+Issued& OpenCommands::add(Command command) {
   const uint64_t number = command.number;
   Issued& one = issued_.try_emplace(number, Issued{std::move(command)}).first->second;
   one.ended = !one.command.has_outcome();
@@ -41,12 +41,12 @@ Issued& Commitments::add(Command command) {
   return one;
 }
 
-Issued* Commitments::find(uint64_t number) {
+Issued* OpenCommands::find(uint64_t number) {
   const auto found = issued_.find(number);
   return found != issued_.end() ? &found->second : nullptr;
 }
 
-void Commitments::update_open(const Issued& one) {
+void OpenCommands::update_open(const Issued& one) {
   const uint64_t number = one.command.number;
   std::set<uint64_t>& numbers = one.command.kind == CommandKind::deadline ? deadlines_ : open_;
   const bool has_changed = one.is_open() ? numbers.insert(number).second : numbers.erase(number) > 0;
@@ -57,30 +57,30 @@ void Commitments::update_open(const Issued& one) {
   if (count == 1) shared_signals_.erase(one.command.name);
 }
 
-void Commitments::set_withdrawn(Issued& one, bool withdrawn) {
+void OpenCommands::set_withdrawn(Issued& one, bool withdrawn) {
   one.withdrawn = withdrawn;
   if (!ASPEN_MUTANT("run-withdrawn-wait-takes-signal")) update_open(one);
 }
 
-void Commitments::set_ended(Issued& one, bool ended) {
+void OpenCommands::set_ended(Issued& one, bool ended) {
   one.ended = ended;
   update_open(one);
 }
 
-std::string Commitments::idempotency_key(const Issued& one) const {
+std::string OpenCommands::idempotency_key(const Issued& one) const {
   const uint32_t renewals = one.record->renewals;
   const std::string key = parts_.identity.key_of(scope_, one.key);
   return renewals == 0 ? key : fmt::format("{}{}{}", key, module::kRenewalMark, renewals);
 }
 
-bool Commitments::awaits_time_or_signal() const {
+bool OpenCommands::awaits_time_or_signal() const {
   return !deadlines_.empty() || std::ranges::any_of(open_, [this](uint64_t number) {
     const Command& command = issued_.at(number).command;
     return command.kind == CommandKind::wait || command.duration != 0;
   });
 }
 
-std::vector<board::Wait> Commitments::describe_waits(WallNs now) const {
+std::vector<board::Wait> OpenCommands::describe_waits(WallNs now) const {
   std::vector<board::Wait> waits;
   size_t looked_at = 0;
   for (auto number = open_.begin(); number != open_.end() && looked_at++ < board::kWaitsShownMax; ++number) {
@@ -106,13 +106,13 @@ std::vector<board::Wait> Commitments::describe_waits(WallNs now) const {
   return waits;
 }
 
-uint64_t Commitments::append(const Issued& one, Entry entry, std::optional<board::Effect> effect) {
+uint64_t OpenCommands::append(const Issued& one, Entry entry, std::optional<board::Effect> effect) {
   entry.key = one.key;
   entry.scope = scope_;
   return parts_.log.append({std::move(entry), std::move(effect)});
 }
 
-void Commitments::store(Issued& one, uint32_t turn) {
+void OpenCommands::store(Issued& one, uint32_t turn) {
   Command& command = one.command;
   const CommandKind kind = command.kind;
   const bool starts = kind == CommandKind::start || kind == CommandKind::child;
@@ -145,11 +145,11 @@ void Commitments::store(Issued& one, uint32_t turn) {
     parts_.log.require(parts_.log.end());
 }
 
-void Commitments::fail_now(const Issued& one, const Error& error) {
+void OpenCommands::fail_now(const Issued& one, const Error& error) {
   parts_.log.require(append(one, failure_entry(EntryKind::outcome, error, *one.record)));
 }
 
-void Commitments::activate(Issued& one) {
+void OpenCommands::activate(Issued& one) {
   const uint64_t number = one.command.number;
   const Record& record = *one.record;
   const WallNs deadline = record.armed && !record.unwritten ? record.deadline : 0;
@@ -192,14 +192,14 @@ void Commitments::activate(Issued& one) {
   }
 }
 
-void Commitments::await_signal(Issued& one, WallNs deadline) {
+void OpenCommands::await_signal(Issued& one, WallNs deadline) {
   const WallNs closed = closes_waits_ || one.command.is_handled ? parts_.log.closed_at() : 0;
   if (closed != 0 && (deadline == 0 || closed < deadline)) deadline = closed;
   parts_.waits.open(one.command.number, one.command.name, deadline);
 }
 
 // The end of a job cancels its other children, so their failures are void too.
-bool Commitments::rejoin(Issued& one, const std::string& child) {
+bool OpenCommands::rejoin(Issued& one, const std::string& child) {
   const std::string mailbox = board::child_mailbox(child);
   const board::Mail* mail = parts_.waits.has_mail(mailbox) ? &parts_.waits.first_mail(mailbox) : nullptr;
   const bool is_void =
@@ -215,7 +215,7 @@ bool Commitments::rejoin(Issued& one, const std::string& child) {
   return true;
 }
 
-void Commitments::await_child(Issued& one, const std::string& child, WallNs deadline) {
+void OpenCommands::await_child(Issued& one, const std::string& child, WallNs deadline) {
   if (!parts_.log.children.contains(child)) {
     return fail_now(
         one, {Code::NOT_FOUND, fmt::format("job {} is not a child of {}, or an earlier run has joined or "
@@ -229,7 +229,7 @@ void Commitments::await_child(Issued& one, const std::string& child, WallNs dead
   if (one.is_open()) parts_.waits.open(one.command.number, board::child_mailbox(child), deadline);
 }
 
-void Commitments::queue(Issued& one) {
+void OpenCommands::queue(Issued& one) {
   parts_.waits.close(one.command.number);
   one.state = Issued::Try::queued;
   one.failure.reset();
@@ -243,7 +243,7 @@ void Commitments::queue(Issued& one) {
   queued_.insert(one.command.number);
 }
 
-void Commitments::start(TimeNs now, bool only_begun, std::vector<Action>& actions) {
+void OpenCommands::start(TimeNs now, bool only_begun, std::vector<Action>& actions) {
   for (auto next = queued_.begin(); next != queued_.end();) {
     Issued& one = issued_.at(*next);
     const bool is_step = one.command.kind == CommandKind::step;
@@ -270,34 +270,34 @@ void Commitments::start(TimeNs now, bool only_begun, std::vector<Action>& action
   }
 }
 
-void Commitments::stop_by(Issued& one, TimeNs time) {
+void OpenCommands::stop_by(Issued& one, TimeNs time) {
   if (one.state != Issued::Try::running || one.command.kind != CommandKind::step || time >= one.stop_at)
     return;
   stops_.erase({one.stop_at, one.command.number});
   stops_.emplace(one.stop_at = time, one.command.number);
 }
 
-void Commitments::spare(Issued& one) {
+void OpenCommands::spare(Issued& one) {
   if (one.state != Issued::Try::running || one.cancelled || interrupted_) return;
   stops_.erase({std::exchange(one.stop_at, kNever), one.command.number});
   if (const DurationNs timeout = one.command.timeout(); timeout != 0) stop_by(one, one.began + timeout);
 }
 
-void Commitments::interrupt(TimeNs now) {
+void OpenCommands::interrupt(TimeNs now) {
   interrupted_ = true;
   for (auto& [number, one] : issued_) {
     if (one.command.cancel_grace != 0) stop_by(one, now + one.command.cancel_grace);
   }
 }
 
-void Commitments::stop_running(Issued& one) {
+void OpenCommands::stop_running(Issued& one) {
   ASPEN_TEST_ASSERT(one.state == Issued::Try::running && running_ > 0);
   stops_.erase({std::exchange(one.stop_at, kNever), one.command.number});
   one.state = Issued::Try::none;
   --running_;
 }
 
-void Commitments::expire(TimeNs now, std::vector<Action>& actions) {
+void OpenCommands::expire(TimeNs now, std::vector<Action>& actions) {
   while (next_stop() <= now) {
     Issued& one = issued_.at(stops_.begin()->second);
     stop_running(one);
@@ -312,7 +312,7 @@ void Commitments::expire(TimeNs now, std::vector<Action>& actions) {
   }
 }
 
-void Commitments::complete(Completion completion) {
+void OpenCommands::complete(Completion completion) {
   Issued* one = find(completion.command);
   if (one == nullptr || one->command.kind != CommandKind::step || one->state != Issued::Try::running ||
       one->try_number != completion.number)
@@ -338,7 +338,7 @@ void Commitments::complete(Completion completion) {
       {.kind = EntryKind::outcome, .value = std::move(completion.value), .text = std::move(completion.text)});
 }
 
-void Commitments::fail_try(Issued& one, const Error& error, Bytes trace, bool is_last) {
+void OpenCommands::fail_try(Issued& one, const Error& error, Bytes trace, bool is_last) {
   const Record& record = *one.record;
   const std::string step = Replay::describe(one.key);
   const board::Policy policy = policy_in(one.command);
@@ -370,11 +370,11 @@ void Commitments::fail_try(Issued& one, const Error& error, Bytes trace, bool is
   parts_.log.require(append(one, std::move(retry)));
 }
 
-void Commitments::hold(const Issued& one, Entry entry, std::optional<board::Effect> effect) {
+void OpenCommands::hold(const Issued& one, Entry entry, std::optional<board::Effect> effect) {
   held_.emplace_back(&one, std::move(entry), std::move(effect));
 }
 
-void Commitments::release_outcomes() {
+void OpenCommands::release_outcomes() {
   for (auto& [one, entry, effect] : std::exchange(held_, {})) {
     const bool is_stored_first = entry.kind == EntryKind::outcome;
     const uint64_t position = append(*one, std::move(entry), std::move(effect));
@@ -382,7 +382,7 @@ void Commitments::release_outcomes() {
   }
 }
 
-std::vector<std::pair<uint64_t, module::RecordedCall>> Commitments::take_calls() {
+std::vector<std::pair<uint64_t, module::RecordedCall>> OpenCommands::take_calls() {
   std::vector<std::pair<uint64_t, module::RecordedCall>> calls;
   if (calls_.empty()) return calls;
   std::erase_if(queued_, [&](uint64_t number) {
@@ -401,7 +401,7 @@ std::vector<std::pair<uint64_t, module::RecordedCall>> Commitments::take_calls()
   return calls;
 }
 
-void Commitments::answer_call(uint64_t number, module::CallRecord reply) {
+void OpenCommands::answer_call(uint64_t number, module::CallRecord reply) {
   Issued& one = issued_.at(number);
   stop_running(one);
   postponed_.erase(number);
@@ -423,7 +423,7 @@ void Commitments::answer_call(uint64_t number, module::CallRecord reply) {
   }
 }
 
-void Commitments::postpone_call(uint64_t number, WallNs now, std::string obstacle) {
+void OpenCommands::postpone_call(uint64_t number, WallNs now, std::string obstacle) {
   Issued& one = issued_.at(number);
   const WallNs until = now + kRunCallPause;
   const bool is_late = one.record->armed && now >= one.record->deadline && !std::exchange(one.overdue, true);
@@ -434,7 +434,7 @@ void Commitments::postpone_call(uint64_t number, WallNs now, std::string obstacl
   if (is_late || (one.cancelled && is_first)) queue(one);
 }
 
-void Commitments::defer_calls() {
+void OpenCommands::defer_calls() {
   defers_calls_ = true;
   for (const auto& [actor, line] : calls_) {
     const Issued& first = issued_.at(*line.begin());
@@ -443,7 +443,7 @@ void Commitments::defer_calls() {
   }
 }
 
-bool Commitments::end_wait(WallNs horizon) {
+bool OpenCommands::end_wait(WallNs horizon) {
   missing_result_.clear();
   const std::optional<OpenWaits::Due> due = parts_.waits.due(horizon);
   if (!due) return false;

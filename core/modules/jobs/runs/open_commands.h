@@ -63,9 +63,9 @@ struct RunParts {
   const RunIdentity& identity;
 };
 
-class Commitments {
+class OpenCommands {
  public:
-  Commitments(RunParts parts, std::string scope, bool reruns_children)
+  OpenCommands(RunParts parts, std::string scope, bool reruns_children)
       : parts_(parts), scope_(std::move(scope)), reruns_children_(reruns_children) {}
 
   Issued& add(Command command);

@@ -47,7 +47,7 @@ class OrderedRun final : public Run {
   }
 
   void complete(Completion completion) override {
-    turns_->commitments().complete(std::move(completion));
+    turns_->open_commands().complete(std::move(completion));
     turns_->release_outcomes(horizon_);
     write();
     changed_.notify_all();
@@ -60,8 +60,8 @@ class OrderedRun final : public Run {
     changed_.notify_all();
   }
 
-  Aftermath aftermath(bool permanent) const override {
-    return turns_ && has_left_ ? turns_->aftermath(permanent) : Run::aftermath(permanent);
+  FailureAction failure_action(bool permanent) const override {
+    return turns_ && has_left_ ? turns_->failure_action(permanent) : Run::failure_action(permanent);
   }
 
   uint64_t first_unseen_mail() const override { return has_polled_ ? seen_mail_ + 1 : 0; }
@@ -70,13 +70,13 @@ class OrderedRun final : public Run {
     if (!turns_) return;
     for (const auto& [number, call] : calls_) into.push_back(call);
     constexpr auto kOperation = module::Activity::Kind::operation;
-    if (compensating_ && !is_review() && !turns_->commitments().awaits_time_or_signal())
+    if (compensating_ && !is_review() && !turns_->open_commands().awaits_time_or_signal())
       into.push_back({.kind = kOperation,
                       .name = kStepActivity,
                       .object = "the compensation of " + Replay::describe(turns_->scope()),
                       .since = scope_began_,
                       .awaits = "the program's own code"});
-    for (const auto& [number, one] : turns_->commitments().all()) {
+    for (const auto& [number, one] : turns_->open_commands().all()) {
       if (one.command.kind != CommandKind::step || one.state != Issued::Try::running) continue;
       const DurationNs timeout = one.command.timeout();
       into.push_back(
@@ -87,7 +87,7 @@ class OrderedRun final : public Run {
            .deadline = timeout != 0 ? one.began + timeout : kNever,
            .awaits = fmt::format("the program's own code at {}", board::cut_text(one.command.place, 200))});
     }
-    if (turns_->commitments().awaits_time_or_signal())
+    if (turns_->open_commands().awaits_time_or_signal())
       into.push_back(
           {.kind = kOperation, .name = kWaitActivity, .since = began_, .awaits = "a timer or a signal"});
   }
@@ -96,11 +96,11 @@ class OrderedRun final : public Run {
   void on_ended(bool failed, uint64_t cause) override { turns_->end(failed, cause); }
 
   void on_revoked() override {
-    if (turns_) turns_->commitments().interrupt(now());
+    if (turns_) turns_->open_commands().interrupt(now());
   }
 
   void on_unattended() override {
-    has_overrun_ = has_overrun_ || (turns_ && turns_->commitments().next_stop() <= now());
+    has_overrun_ = has_overrun_ || (turns_ && turns_->open_commands().next_stop() <= now());
     TimeNs wake_at = kNever;
     if (has_overrun_) std::ranges::move(advance(wake_at), std::back_inserter(undelivered_));
   }
@@ -158,22 +158,22 @@ class OrderedRun final : public Run {
   std::vector<Action> advance(TimeNs& wake_at) {
     if (revoked_) turns_->halt();
     std::vector<Action> actions = turns_->next(now(), horizon_);
-    Commitments& commitments = turns_->commitments();
+    OpenCommands& open_commands = turns_->open_commands();
     for (const std::string& warning : turns_->take_warnings()) worker_.warn(receipt_.token, warning);
-    if (commitments.has_rerun()) {
+    if (open_commands.has_rerun()) {
       warn_of_conflict(worker_.defaults(), defaults::kRetriedChildren,
                        "the retry of a workflow runs a failed child or actor call again");
     }
     if (turns_->is_live()) publish();
-    for (auto& [number, call] : commitments.take_calls())
+    for (auto& [number, call] : open_commands.take_calls())
       spawn("workflow call",
             [this, number, call = std::move(call)](rt::Cx& cx) { return make_call(cx, number, call); });
-    if (!commitments.missing_result().empty() && !std::exchange(fetching_, true))
+    if (!open_commands.missing_result().empty() && !std::exchange(fetching_, true))
       spawn("child result",
-            [this, child = commitments.missing_result()](rt::Cx& cx) { return fetch_result(cx, child); });
+            [this, child = open_commands.missing_result()](rt::Cx& cx) { return fetch_result(cx, child); });
 
     wake_at = turns_->wake_at();
-    if (actions.empty() && !commitments.is_busy() && !fetching_) actions = come_to_rest(wake_at);
+    if (actions.empty() && !open_commands.is_busy() && !fetching_) actions = come_to_rest(wake_at);
     if (fenced_) return {};
     if (actions.empty()) follow_waits(wake_at);
     write();
@@ -238,7 +238,7 @@ class OrderedRun final : public Run {
       return {};
     }
     board::Parked parked = waits_.parking(seen_mail_);
-    parked.waits = turns_->commitments().describe_waits(board_now());
+    parked.waits = turns_->open_commands().describe_waits(board_now());
     worker_.park(token, parked);
     return {};
   }
@@ -251,7 +251,7 @@ class OrderedRun final : public Run {
     if (log_.end() < lab_limit("jobs-linger-entries", kLingerEntriesMin, 4) || terms_.timed ||
         worker_.is_closed())
       return 0;
-    const std::vector<board::Wait> waits = turns_->commitments().describe_waits(board_now());
+    const std::vector<board::Wait> waits = turns_->open_commands().describe_waits(board_now());
     const bool is_full = worker_.running() >= worker_.options().concurrency;
     const bool is_near = std::ranges::any_of(waits, [&](const board::Wait& wait) {
       if (wait.kind == "child") return !is_full || !wait.name.starts_with(job_.kind + '/');
@@ -318,7 +318,7 @@ class OrderedRun final : public Run {
     warn_of_conflict(worker_.defaults(), defaults::kLastPoll,
                      "a workflow that has returned gets a signal that came after its last poll");
     for (const Issued* poll : polls)
-      log_.require(turns_->commitments().append(*poll, {.kind = EntryKind::reopen}));
+      log_.require(turns_->open_commands().append(*poll, {.kind = EntryKind::reopen}));
     return false;
   }
 
@@ -356,7 +356,7 @@ class OrderedRun final : public Run {
       wake_at = std::min(wake_at, local_time(deadline) + kMillisecond);
     }
     const bool is_parking =
-        turns_->is_waiting() && !turns_->commitments().is_busy() && now() >= linger_until();
+        turns_->is_waiting() && !turns_->open_commands().is_busy() && now() >= linger_until();
     if (!waits_.awaits_mail() || is_parking) return;
     // The first write makes the row that is watched, and each one says what the run waits for.
     if (log_.require(log_.end()) && !std::exchange(watching_, true))
@@ -443,7 +443,7 @@ class OrderedRun final : public Run {
     asks_time_ = false;
     board::Advance advance = log_.next_write();
     advance.receipt = receipt_;
-    advance.waits = turns_->commitments().describe_waits(board_now());
+    advance.waits = turns_->open_commands().describe_waits(board_now());
     send(std::move(advance), rt::Backoff(kRetryPause, kQuotaPauseMax));
     worker_.on_write(receipt_.token);
   }
@@ -493,7 +493,7 @@ class OrderedRun final : public Run {
                       .object = fmt::format("{}/{} {}", call.kind, call.id, call.method),
                       .since = cx.now(),
                       .awaits = "a reply"};
-    const DurationNs timeout = turns_->commitments().find(number)->command.duration;
+    const DurationNs timeout = turns_->open_commands().find(number)->command.duration;
     const DurationNs time = timeout != 0 && !call.gives_up ? std::min(timeout, kRunCallTime) : kRunCallTime;
     const Result<> ended = co_await module::within(cx, time, [&](rt::Cx& task) -> rt::Task<Result<>> {
       reply = co_await actors.call_once(task, std::move(call));
@@ -502,11 +502,11 @@ class OrderedRun final : public Run {
     calls_.erase(number);
     if (fenced_) co_return Result<>();
     if (reply && ended) {
-      turns_->commitments().answer_call(number, *std::move(reply));
+      turns_->open_commands().answer_call(number, *std::move(reply));
     } else {
       const std::string obstacle(
           board::cut_text((reply ? ended.error() : reply.error()).message, board::kLabelBytesMax));
-      turns_->commitments().postpone_call(number, board_now(), obstacle);
+      turns_->open_commands().postpone_call(number, board_now(), obstacle);
     }
     turns_->release_outcomes(horizon_);
     write();

@@ -45,8 +45,8 @@ class Run : public std::enable_shared_from_this<Run> {
   // The attempt has been answered.
   void fence();
   // `permanent` is what the worker says of the error.
-  virtual Aftermath aftermath(bool permanent) const {
-    return permanent ? Aftermath::give_up : Aftermath::retry;
+  virtual FailureAction failure_action(bool permanent) const {
+    return permanent ? FailureAction::give_up : FailureAction::retry;
   }
   // For board::Finish::delay of a success.
   virtual uint64_t first_unseen_mail() const { return 0; }

@@ -28,7 +28,7 @@ class TurnsTest : public testing::Test {
   }
   void finish(uint64_t command, const char* value, uint32_t number = 1) {
     const TryEnd end = value != nullptr ? TryEnd::returned : TryEnd::failed;
-    turns_->commitments().complete({command, number, end, {value != nullptr ? value : ""}, "down"});
+    turns_->open_commands().complete({command, number, end, {value != nullptr ? value : ""}, "down"});
   }
   void write() {
     board::Advance advance = log_->next_write();

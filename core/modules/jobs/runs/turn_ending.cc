@@ -16,16 +16,16 @@ void Turns::end(bool failed, uint64_t cause) {
       !ASPEN_MUTANT("run-ignores-failed-branch"))
     pause_for_error(failed_branches_.begin()->second);
   if (failed && problem_.empty()) cause_ = judge(cause);
-  if (failed) commitments_.defer_calls();
-  for (const auto& [number, issued] : commitments_.all()) {
-    Issued& one = *commitments_.find(number);
-    if (one.is_open() && (!one.is_work() || one.record == nullptr)) commitments_.set_withdrawn(one, true);
+  if (failed) open_commands_.defer_calls();
+  for (const auto& [number, issued] : open_commands_.all()) {
+    Issued& one = *open_commands_.find(number);
+    if (one.is_open() && (!one.is_work() || one.record == nullptr)) open_commands_.set_withdrawn(one, true);
     if (one.is_open() && one.record->tries > 0) dormant_.push_back(&one);
   }
 }
 
 Turns::Cause Turns::judge(uint64_t cause) {
-  const Issued* one = commitments_.find(cause);
+  const Issued* one = open_commands_.find(cause);
   const bool is_recorded = one != nullptr && has_recorded_failure(*one);
   // A kind's `retry_for` also covers a step without a stated policy, while nothing depends on its failure.
   const bool tries_again =
@@ -51,13 +51,13 @@ bool Turns::has_recorded_failure(const Issued& one) const {
 // Otherwise a retry would get the same failure from the log, without having run the command.
 void Turns::reopen_for_retry(const Issued* cause, bool is_now) {
   const auto mark = [this](const Issued& one, EntryKind kind) {
-    if (one.record->kind || one.record->inherited) log_.require(commitments_.append(one, {.kind = kind}));
+    if (one.record->kind || one.record->inherited) log_.require(open_commands_.append(one, {.kind = kind}));
   };
   const auto may_rerun = [this](const Issued& one) {
     return has_recorded_failure(one) &&
            (one.command.kind == CommandKind::step || options_.rules.reruns_children);
   };
-  for (const auto& [number, one] : commitments_.all()) {
+  for (const auto& [number, one] : open_commands_.all()) {
     if (cause == nullptr || !may_rerun(*cause) || !may_rerun(one) || one.record->reopened) continue;
     if (&one != cause && is_acted_on(one)) continue;
     if (is_now && one.exhausted) {
@@ -76,29 +76,30 @@ void Turns::reopen_for_retry(const Issued* cause, bool is_now) {
   }
 }
 
-Aftermath Turns::aftermath(bool permanent) const {
-  const Aftermath plain = permanent || cause_ == Cause::final ? Aftermath::give_up : Aftermath::retry;
+FailureAction Turns::failure_action(bool permanent) const {
+  const FailureAction plain =
+      permanent || cause_ == Cause::final ? FailureAction::give_up : FailureAction::retry;
   if (options_.reviews || !scope_name_.empty() || !(ended_ || halted_)) return plain;
   const RunRules& rules = options_.rules;
   const bool is_behind = !ahead_.empty();  // the recorded run went on from here
   const bool pauses_replay = rules.strict && rules.pauses_replays;
   if (cause_ == Cause::value || cause_ == Cause::payload) {
-    if (is_behind && (pauses_replay || rules.pauses_on_error)) return Aftermath::pause;
-    return cause_ == Cause::value && rules.pauses_on_error ? Aftermath::pause : plain;
+    if (is_behind && (pauses_replay || rules.pauses_on_error)) return FailureAction::pause;
+    return cause_ == Cause::value && rules.pauses_on_error ? FailureAction::pause : plain;
   }
   if (permanent || ASPEN_MUTANT("run-error-compensates")) return plain;
   if (cause_ != Cause::own)
-    return rules.pauses_on_error && is_behind && !has_strays() ? Aftermath::pause : plain;
-  if (rules.pauses_on_error) return Aftermath::pause_soon;
+    return rules.pauses_on_error && is_behind && !has_strays() ? FailureAction::pause : plain;
+  if (rules.pauses_on_error) return FailureAction::pause_soon;
   const auto is_owed = [this](const auto& command) { return scope_.records.at(command.second).owed; };
-  return pauses_replay && std::ranges::any_of(ahead_, is_owed) ? Aftermath::pause_at_last : plain;
+  return pauses_replay && std::ranges::any_of(ahead_, is_owed) ? FailureAction::pause_at_last : plain;
 }
 
 std::vector<const Issued*> Turns::last_polls() const {
   std::vector<const Issued*> polls;
   if (!options_.rules.repeats_polls) return polls;
   size_t last_turn = 0;  // that has another command
-  for (const auto& [number, one] : commitments_.all()) {
+  for (const auto& [number, one] : open_commands_.all()) {
     if (one.record == nullptr || !one.record->kind) continue;
     const bool is_empty_poll = one.command.is_poll() && one.record->last_event && !has_value(one);
     if (is_empty_poll) polls.push_back(&one);
@@ -118,7 +119,7 @@ bool Turns::has_value(const Issued& one) const {
 
 std::vector<Turns::Undo> Turns::compensations() const {
   std::map<std::pair<uint64_t, uint64_t>, Undo> by_position;
-  for (const auto& [number, one] : commitments_.all()) {
+  for (const auto& [number, one] : open_commands_.all()) {
     if (one.record == nullptr || one.record->undone) continue;
     const Record& record = *one.record;
     Undo undo{{.kind = ActionKind::compensate, .command = number, .key = identity_.key_of(one.key, "")},

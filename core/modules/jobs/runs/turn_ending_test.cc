@@ -19,9 +19,9 @@ class EndingTest : public TurnsTest {
     turn();
     flush();
   }
-  Aftermath raise(uint64_t cause = 0, bool permanent = false) {
+  FailureAction raise(uint64_t cause = 0, bool permanent = false) {
     turns_->end(true, cause);
-    return turns_->aftermath(permanent);
+    return turns_->failure_action(permanent);
   }
   void retry_job() {
     flush();
@@ -33,34 +33,34 @@ class EndingTest : public TurnsTest {
 TEST_F(EndingTest, AnErrorPausesByWhereItOccursAndByTheRelease) {
   record_charge();
   begin_as("");
-  EXPECT_EQ(raise(), Aftermath::pause_at_last) << "a compensation is ahead";
+  EXPECT_EQ(raise(), FailureAction::pause_at_last) << "a compensation is ahead";
   begin_as("0.3");
-  EXPECT_EQ(raise(), Aftermath::retry);
+  EXPECT_EQ(raise(), FailureAction::retry);
   begin_as("");
-  EXPECT_EQ(raise(0, true), Aftermath::give_up);
+  EXPECT_EQ(raise(0, true), FailureAction::give_up);
   begin_as("", {});
-  EXPECT_EQ(raise(), Aftermath::retry) << "it is not strict";
+  EXPECT_EQ(raise(), FailureAction::retry) << "it is not strict";
   for (const char* release : {"0.3", "0.4"}) {
     begin_as(release);
     issue({.name = "charge", .compensable = true});
     EXPECT_EQ(turn(), "1=paid");
-    EXPECT_EQ(raise(), release == std::string("0.4") ? Aftermath::pause_soon : Aftermath::retry);
+    EXPECT_EQ(raise(), release == std::string("0.4") ? FailureAction::pause_soon : FailureAction::retry);
   }
 }
 
 TEST_F(EndingTest, AValueThatNoLongerDecodesPauses) {
   record_charge();
   begin_as("0.3");
-  EXPECT_EQ(raise(kPayloadCause, true), Aftermath::give_up);
+  EXPECT_EQ(raise(kPayloadCause, true), FailureAction::give_up);
   begin_as("");
-  EXPECT_EQ(raise(kPayloadCause, true), Aftermath::pause);
+  EXPECT_EQ(raise(kPayloadCause, true), FailureAction::pause);
   begin_as("");
   issue({.name = "charge", .compensable = true});
   turn();
-  EXPECT_EQ(raise(1, true), Aftermath::pause);
+  EXPECT_EQ(raise(1, true), FailureAction::pause);
   rows_.clear();
   begin_as("0.4");
-  EXPECT_EQ(raise(kPayloadCause, true), Aftermath::give_up) << "bad input";
+  EXPECT_EQ(raise(kPayloadCause, true), FailureAction::give_up) << "bad input";
 }
 
 TEST_F(EndingTest, EveryStepHasAPolicyAndOnlyRetryForReopensItsFailure) {
@@ -73,7 +73,7 @@ TEST_F(EndingTest, EveryStepHasAPolicyAndOnlyRetryForReopensItsFailure) {
       finish(1, nullptr, number);
       EXPECT_EQ(turn(), number == 3 ? "step_error 1" : "");
     }
-    EXPECT_EQ(raise(1), retry_for != 0 ? Aftermath::retry : Aftermath::give_up);
+    EXPECT_EQ(raise(1), retry_for != 0 ? FailureAction::retry : FailureAction::give_up);
     flush();
     begin_as("0.4");
     issue({.name = "deposit"});
@@ -88,7 +88,7 @@ TEST_F(EndingTest, ACancelStopsOnlyTheStepsThatHaveAGrace) {
   issue({.name = "book", .compensable = true, .concurrent = true, .cancel_grace = 9 * kSecond});
   EXPECT_EQ(turn(), "run 1");
   EXPECT_EQ(turn(), "run 2, run 3");  // once their debts are written
-  turns_->commitments().interrupt(time_);
+  turns_->open_commands().interrupt(time_);
   time_ += 5 * kSecond;
   EXPECT_EQ(turn(), "stop 1");
   time_ += 3600 * kSecond;
@@ -104,7 +104,7 @@ TEST_F(EndingTest, ARetryJoinsAFailedChildAgain) {
   turn();
   waits_.add_mail(" kind/1", 1, {.time = time_, .error = "down"});
   EXPECT_EQ(turn(), "error 1");
-  EXPECT_EQ(raise(1), Aftermath::retry);
+  EXPECT_EQ(raise(1), FailureAction::retry);
   flush();
   start();
   EXPECT_EQ(turn(), "error 1") << "the job's next attempt";

@@ -8,7 +8,7 @@ namespace aspen::jobs {
 
 std::vector<Action> Turns::next(TimeNs now, WallNs horizon) {
   std::vector<Action> actions = std::exchange(stops_, {});
-  commitments_.expire(now, actions);
+  open_commands_.expire(now, actions);
   awaits_until_ = kNever;
   if (unhandled_ != nullptr) answer(*std::exchange(unhandled_, nullptr), {"null", true}, "");
   Verdict verdict;
@@ -16,10 +16,10 @@ std::vector<Action> Turns::next(TimeNs now, WallNs horizon) {
     verdict = check_turn(now);
     if (halted_ || !std::holds_alternative<std::monostate>(verdict)) break;
     if (turn_ >= stored_events_) go_live();
-    commitments_.start(now, false, actions);
+    open_commands_.start(now, false, actions);
     if (turn_ == scope_.events.size()) {
-      const bool changed = commitments_.end_wait(horizon);
-      commitments_.release_outcomes();
+      const bool changed = open_commands_.end_wait(horizon);
+      open_commands_.release_outcomes();
       if (turn_ == scope_.events.size() && changed) continue;
     }
     verdict = turn_ < scope_.events.size() ? pass_event() : Blocked();
@@ -30,7 +30,7 @@ std::vector<Action> Turns::next(TimeNs now, WallNs horizon) {
     refusals_.pop_front();
   }
   Action* outcome = std::get_if<Action>(&verdict);
-  if (outcome == nullptr) commitments_.start(now, halted_, actions);
+  if (outcome == nullptr) open_commands_.start(now, halted_, actions);
   // The function may start something beside a step.
   for (Action& action : actions)
     action.alone = action.alone && outcome == nullptr && turn_ == scope_.events.size();
@@ -39,7 +39,7 @@ std::vector<Action> Turns::next(TimeNs now, WallNs horizon) {
 }
 
 void Turns::release_outcomes(WallNs horizon) {
-  if (halted_ || !waits_.due(horizon)) commitments_.release_outcomes();
+  if (halted_ || !waits_.due(horizon)) open_commands_.release_outcomes();
 }
 
 Turns::Verdict Turns::check_turn(TimeNs now) {
@@ -59,7 +59,7 @@ Turns::Verdict Turns::check_turn(TimeNs now) {
   }
   // What a function says after a wait for something else must not be taken for a compensation's.
   if (options_.reviews)
-    return ended_ || commitments_.has_open() || turn_ < stored_events_ ? Verdict() : Blocked();
+    return ended_ || open_commands_.has_open() || turn_ < stored_events_ ? Verdict() : Blocked();
   // The recorded run went on without a branch that had failed. Once that is mended, its commands are new.
   const bool is_mended = log_.failed_branches() > failed_branches_.size();
   const bool differs = !ahead_.empty() && (ended_ || is_missing() || (!fresh_.empty() && !is_mended));
@@ -72,12 +72,12 @@ Turns::Verdict Turns::check_turn(TimeNs now) {
   }
   // A function that fails in the middle of a replay has no further effect.
   if (failed_ && !ahead_.empty()) halted_ = true;
-  if (!options_.rules.infers_races && !commitments_.shared_signals().empty() &&
+  if (!options_.rules.infers_races && !open_commands_.shared_signals().empty() &&
       !ASPEN_MUTANT("run-shares-signal")) {
     diverge(
         fmt::format("two waits for the signal {} are open, and either could take it; receive it with "
                     "flow.on, or race waits with flow.select",
-                    *commitments_.shared_signals().begin()));
+                    *open_commands_.shared_signals().begin()));
   }
   if (halted_) return Blocked();
   store_answers();
@@ -92,7 +92,7 @@ Turns::Verdict Turns::check_turn(TimeNs now) {
     }
     check_previous_wait(*one);
     busy_turns_.insert(one->turn);
-    commitments_.store(*one, one->turn);
+    open_commands_.store(*one, one->turn);
     dormant_.push_back(one);
   }
   halted_ = options_.one_event && had_new_event_ && !ended_;
@@ -140,11 +140,11 @@ Turns::Verdict Turns::resolve_missing(TimeNs now) {
       Issued& one = *fresh_.front();
       fresh_.pop_front();
       if (!one.is_open() || one.command.kind == CommandKind::deadline || one.command.is_handled) continue;
-      commitments_.set_ended(one, true);
+      open_commands_.set_ended(one, true);
       return Action{.kind = ActionKind::skipped, .command = one.command.number};
     }
     // Sequential code may wait for something else than a command.
-    if (!commitments_.has_open()) return Blocked();
+    if (!open_commands_.has_open()) return Blocked();
     if ((options_.rules.strict || options_.reviews) && awaits_stray(now)) return Blocked();
     if ((came_early_ || has_strays()) && turn_ < stored_events_) return {};
   }
@@ -166,11 +166,11 @@ Turns::Verdict Turns::deliver_displaced() {
     if (one->failure) return deliver(*one, last.entry);
     if (!options_.reviews || log_.reruns_failures()) {
       one->purpose = Issued::Purpose::replay;
-      commitments_.activate(*one);
+      open_commands_.activate(*one);
       return Blocked();
     }
     skipped_failure_ = true;
-    commitments_.set_ended(*one, true);
+    open_commands_.set_ended(*one, true);
     return Action{.kind = ActionKind::skipped, .command = one->command.number};
   }
   displaced_.clear();
@@ -182,7 +182,7 @@ Action Turns::answer_version(Issued& one) {
   const bool is_stored = one.record->kind || one.record->inherited;
   const auto [known, is_first] =
       versions_.try_emplace(one.key, is_stored || (ahead_.empty() && !options_.reviews));
-  if (is_first && known->second && !is_stored) commitments_.store(one, turn_);
+  if (is_first && known->second && !is_stored) open_commands_.store(one, turn_);
   return deliver(one, {.kind = EntryKind::outcome, .value = {known->second ? "true" : "false", true}});
 }
 
@@ -193,12 +193,12 @@ void Turns::go_live() {
     const bool is_step = one->command.kind == CommandKind::step;
     if (is_step && ended_ && one->command.options && one->record->tries > 0 &&
         one->state == Issued::Try::none && one->purpose == Issued::Purpose::progress && !awaits_event(*one))
-      commitments_.set_withdrawn(*one, true);
+      open_commands_.set_withdrawn(*one, true);
     // A child is cancelled also if nothing waits for it any more.
     const bool is_wanted = one->is_open() || (one->cancelled && !one->ended && !is_step);
     if (!is_wanted || awaits_event(*one)) continue;
     if (one->purpose == Issued::Purpose::replay) one->purpose = Issued::Purpose::progress;
-    commitments_.activate(*one);
+    open_commands_.activate(*one);
   }
 }
 
@@ -206,15 +206,15 @@ void Turns::finish_review() {
   ended_ = true;
   immediate_.clear();
   dormant_.clear();
-  for (const auto& [number, issued] : commitments_.all()) {
-    Issued& one = *commitments_.find(number);
+  for (const auto& [number, issued] : open_commands_.all()) {
+    Issued& one = *open_commands_.find(number);
     const bool is_call = one.command.kind == CommandKind::call;
     const bool is_unfinished = one.record != nullptr && !has_value(one) &&
                                (is_call ? one.record->kind && (!one.record->last_event ||
                                                                (one.record->reopened && !one.record->renews))
                                         : one.record->owed && one.command.compensable);
-    commitments_.set_withdrawn(one, false);
-    commitments_.set_ended(one, !is_unfinished);
+    open_commands_.set_withdrawn(one, false);
+    open_commands_.set_ended(one, !is_unfinished);
     if (!is_unfinished) continue;
     one.purpose = Issued::Purpose::compensation;
     one.cancelled = one.command.kind != CommandKind::step;
@@ -247,7 +247,7 @@ Turns::Verdict Turns::pass_event() {
   }
   ++turn_;
   if (one == nullptr) return {};
-  commitments_.depend_on(event.position);
+  open_commands_.depend_on(event.position);
   had_new_event_ = had_new_event_ || (!is_stored && !is_failure);
   const CommandKind kind = one->command.kind;
   timed_out_ = kind == CommandKind::deadline || kind == CommandKind::sleep;
@@ -255,9 +255,9 @@ Turns::Verdict Turns::pass_event() {
   interrupted_ = interrupted_ || is_failure;
   raised_ = is_failure ? one : nullptr;
   if (kind == CommandKind::close_signals) {
-    for (const auto& [number, other] : commitments_.all()) {
+    for (const auto& [number, other] : open_commands_.all()) {
       if (other.command.kind == CommandKind::wait && other.is_open() && other.record->kind)
-        dormant_.push_back(commitments_.find(number));
+        dormant_.push_back(open_commands_.find(number));
     }
   }
   Action outcome = deliver(*one, event.entry);
@@ -268,24 +268,24 @@ Turns::Verdict Turns::pass_event() {
 // Returns nothing if the place is passed over, so that the step runs like one that has not failed.
 Turns::Verdict Turns::replay_failure(Issued* one) {
   if (ended_ || !one->is_open() || !is_acted_on(*one)) {
-    commitments_.append(*one, {.kind = EntryKind::reopen});
+    open_commands_.append(*one, {.kind = EntryKind::reopen});
     return {};
   }
   // All at once, as in the first run.
   for (Issued* step : std::exchange(failed_before_, {})) {
     if (!step->is_open() || step->record->reopened || !is_acted_on(*step)) continue;
     step->purpose = Issued::Purpose::replay;
-    commitments_.activate(*step);
+    open_commands_.activate(*step);
   }
   if (one->purpose != Issued::Purpose::replay) {
     one->purpose = Issued::Purpose::replay;
-    commitments_.activate(*one);
+    open_commands_.activate(*one);
   }
   return Blocked();
 }
 
 Action Turns::deliver(Issued& one, const Entry& event) {
-  commitments_.set_ended(one, true);
+  open_commands_.set_ended(one, true);
   stalled_at_.reset();
   const uint64_t number = one.command.number;
   if (event.kind == EntryKind::raised)

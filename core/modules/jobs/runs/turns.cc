@@ -31,7 +31,7 @@ Turns::Turns(RunParts parts, std::string scope, Options options)
       scope_(log_.scope(scope_name_)),
       options_(options),
       stored_events_(scope_.events.size()),
-      commitments_(parts, scope_name_, options.rules.reruns_children) {
+      open_commands_(parts, scope_name_, options.rules.reruns_children) {
   uint64_t last_command = 0;
   for (const auto& [key, record] : scope_.records) last_command = std::max(last_command, record.position);
   for (const auto& [key, record] : scope_.records) {
@@ -77,7 +77,7 @@ void Turns::warn(std::string text) {
 }
 
 void Turns::issue(Command command, const Result<>& valid) {
-  if (ended_ || commitments_.find(command.number) != nullptr) return;
+  if (ended_ || open_commands_.find(command.number) != nullptr) return;
   if (command.kind == CommandKind::continue_as_new) {
     continuation_ = std::move(command.value);
     return end(false, 0);
@@ -89,7 +89,7 @@ void Turns::issue(Command command, const Result<>& valid) {
   if (!command.is_loose() && kind != CommandKind::deadline && kind != CommandKind::version)
     pass_loose_sleeps(command.timing == Timing::stray && kind != CommandKind::sleep);
   const std::string name = command.key_name();
-  Issued& one = commitments_.add(std::move(command));
+  Issued& one = open_commands_.add(std::move(command));
   if (!valid || !is_recorded) {
     immediate_.emplace_back(&one, valid ? Entry{.kind = EntryKind::outcome} : error_event(valid.error()));
     return;
@@ -149,7 +149,7 @@ void Turns::check_order(const Issued& one, const std::string& name) {
   if (!options_.rules.strict || !options_.rules.checks_all)
     return warn("the run may not replay rightly, because " + problem);
   // It may come from inside a step, which the pause waits for.
-  if (strays && one.command.has_outcome() && commitments_.is_busy())
+  if (strays && one.command.has_outcome() && open_commands_.is_busy())
     refusals_.push_back(Action::error(one.command.number, {Code::INVALID_ARGUMENT, problem}));
   diverge(problem + kNamesOnlyHint);
 }
@@ -248,12 +248,12 @@ void Turns::change(uint64_t number, Change change, const std::string& reason, Ti
       failed_branches_[number] = branch_failure(reason);
     return;
   }
-  Issued* one = commitments_.find(number);
+  Issued* one = open_commands_.find(number);
   if (ended_ || one == nullptr || one->record == nullptr || change == Change::pause) return;
   const CommandKind kind = one->command.kind;
   if (change == Change::refuse && kind == CommandKind::wait && one->ended && one->record->outcome) {
     // In the earlier format each refused signal has a key of its own.
-    commitments_.set_ended(*one, false);
+    open_commands_.set_ended(*one, false);
     bind(*one, next_key(one->command.key_name()));
     by_key_[one->key] = one;
     return claim(*one);
@@ -262,7 +262,7 @@ void Turns::change(uint64_t number, Change change, const std::string& reason, Ti
     if (one->record->last_event >= stored_events_)
       warnings_.push_back(fmt::format("{} goes on, because it refuses a signal: {}", describe(*one), reason));
     answer(*one, {}, reason.empty() ? "its value is refused" : reason);
-    commitments_.set_ended(*one, false);
+    open_commands_.set_ended(*one, false);
   } else if (one->ended || kind == CommandKind::version || change == Change::refuse) {
     return;
   } else if (kind == CommandKind::call) {
@@ -273,18 +273,18 @@ void Turns::change(uint64_t number, Change change, const std::string& reason, Ti
     if (kind == CommandKind::deadline) late_deadlines_.push_back(one);
     interrupted_ = interrupted_ || kind == CommandKind::step;
     if (timed_out_ || (change == Change::abandon && !one->command.compensable))
-      commitments_.stop_by(*one, now + kStepGrace);
-    return commitments_.set_withdrawn(*one, true);
+      open_commands_.stop_by(*one, now + kStepGrace);
+    return open_commands_.set_withdrawn(*one, true);
   } else if (change == Change::resume) {
-    if (!ASPEN_MUTANT("run-stops-awaited-step")) commitments_.spare(*one);
-    commitments_.set_withdrawn(*one, false);
+    if (!ASPEN_MUTANT("run-stops-awaited-step")) open_commands_.spare(*one);
+    open_commands_.set_withdrawn(*one, false);
   } else if (kind == CommandKind::step || kind == CommandKind::child || kind == CommandKind::join) {
     one->cancelled = true;
-    commitments_.set_withdrawn(*one, false);
-    commitments_.stop_by(*one, now + kStepGrace);
+    open_commands_.set_withdrawn(*one, false);
+    open_commands_.stop_by(*one, now + kStepGrace);
     if (one->state == Issued::Try::running) stops_.push_back({.kind = ActionKind::stop, .command = number});
   } else if (kind != CommandKind::start && one->command.entry_kind() != EntryKind::send) {
-    commitments_.set_withdrawn(*one, true);
+    open_commands_.set_withdrawn(*one, true);
     immediate_.emplace_back(one,
                             error_event({Code::CANCELLED, Replay::describe(one->key) + " was cancelled"}));
     return;

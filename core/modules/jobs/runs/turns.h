@@ -22,8 +22,8 @@
 // Thread safety: none; owned by one OrderedRun.
 #pragma once
 
-#include "core/modules/jobs/runs/commitments.h"
 #include "core/modules/jobs/runs/name_uses.h"
+#include "core/modules/jobs/runs/open_commands.h"
 #include "core/modules/jobs/runs/rules.h"
 
 namespace aspen::jobs {
@@ -66,10 +66,10 @@ class Turns {
   void release_outcomes(WallNs horizon);
 
   // When next() has to be called again at the latest.
-  TimeNs wake_at() const { return std::min(awaits_until_, commitments_.next_stop()); }
+  TimeNs wake_at() const { return std::min(awaits_until_, open_commands_.next_stop()); }
 
-  Commitments& commitments() { return commitments_; }
-  const Commitments& commitments() const { return commitments_; }
+  OpenCommands& open_commands() { return open_commands_; }
+  const OpenCommands& open_commands() const { return open_commands_; }
   const std::string& scope() const { return scope_name_; }
   bool has_replayed() const { return live_; }
   // All stored events were delivered, and the code fits them.
@@ -78,11 +78,11 @@ class Turns {
   // Why the run has to pause; empty if it need not.
   const std::string& problem() const { return problem_; }
   // These require that next() had no outcome, and that no step or call is in progress.
-  bool is_finished() const { return ended_ && is_drained() && !commitments_.has_open(); }
-  bool is_waiting() const { return is_drained() && commitments_.has_open(); }
+  bool is_finished() const { return ended_ && is_drained() && !open_commands_.has_open(); }
+  bool is_waiting() const { return is_drained() && open_commands_.has_open(); }
   bool has_failed() const { return failed_; }
   // `permanent` is what the worker says of the function's error.
-  Aftermath aftermath(bool permanent) const;
+  FailureAction failure_action(bool permanent) const;
   // The polls that found nothing, and that no other command follows. The function relies on them if it
   // returns.
   std::vector<const Issued*> last_polls() const;
@@ -171,7 +171,7 @@ class Turns {
   Scope& scope_;
   const Options options_;
   const size_t stored_events_;
-  Commitments commitments_;
+  OpenCommands open_commands_;
 
   size_t turn_ = 0;                                   // the events that were passed
   std::set<std::pair<uint32_t, std::string>> ahead_;  // by turn and key

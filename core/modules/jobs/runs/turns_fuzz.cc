@@ -32,13 +32,13 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     for (Command& command : commands) {
       turns.issue(std::move(command), {});
       for (const Action& action : turns.next(0, INT64_MAX))
-        turns.commitments().complete(
+        turns.open_commands().complete(
             {action.command, action.number, static_cast<TryEnd>(action.command % 3)});
     }
     turns.end(size % 3 == 0, 1);
     std::ignore = turns.next(0, INT64_MAX);
     std::ignore = turns.compensations();
-    std::ignore = turns.aftermath(false);
+    std::ignore = turns.failure_action(false);
     std::ignore = turns.last_polls();
   }
   return 0;

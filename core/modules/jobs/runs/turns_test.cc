@@ -114,7 +114,7 @@ TEST_F(TurnsTest, APolicyStoresItsTriesAndATimeoutCountsAsOne) {
   finish(1, nullptr);
   EXPECT_EQ(turn(), "step_error 1");
   turns_->end(true, 1);
-  EXPECT_EQ(turns_->aftermath(false), Aftermath::give_up);
+  EXPECT_EQ(turns_->failure_action(false), FailureAction::give_up);
   flush();
 
   begin();
@@ -178,7 +178,7 @@ TEST_F(TurnsTest, ASharedNameFromInsideAStepGetsAnErrorSoThatTheRunCanPause) {
   EXPECT_EQ(turn(), "error 2");
   finish(1, nullptr);
   EXPECT_EQ(turn(), "");
-  EXPECT_FALSE(turns_->commitments().is_busy());
+  EXPECT_FALSE(turns_->open_commands().is_busy());
   EXPECT_THAT(turns_->problem(), HasSubstr(R"(step "inner")"));
 }
 
