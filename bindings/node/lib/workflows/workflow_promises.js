@@ -77,6 +77,11 @@ class PromiseWatch {
     for (const error of new Set(this.ignored)) report(error);
   }
 
+  /** Without hooks, the runtime says only an iteration of its loop later that a failed branch was awaited. */
+  get learnsLate() {
+    return rejections !== undefined && this.#ignored.size > 0;
+  }
+
   get ignored() {
     return [...this.#ignored.values()];
   }

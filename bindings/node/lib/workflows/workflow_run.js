@@ -383,13 +383,14 @@ class WorkflowRun {
         this.#inTurn = true;
         deliver();
       });
-      setImmediate(() => {
+      const finish = () => {
         const met = this.#routine.metCondition();
         if (!met) this.#routine.conditions.forEach((condition) => condition.issue?.());
         this.#inTurn = false;
         if (!met) this.#blocked();
         resolve(met && this.#turn(() => this.#meet(...met)));
-      });
+      };
+      setImmediate(this.#promises.learnsLate ? () => setImmediate(finish) : finish);
     });
   }
 

@@ -19,13 +19,15 @@ main(async () => {
   const logged = [];
   console.error = (_, line) => logged.push(line);
   const node = await aspen.connect();
-  await node.jobs.workflow('late', async ([source, form], flow) => {
-    const branch = FORMS[form](SOURCES[source](flow));
-    await flow.step('pack', () => sleep(300));
-    return branch.catch(() => 'caught');
-  }, { strict: true, concurrency: 16 });
-  const late = [0, 1].flatMap((source) => [0, 1, 2, 3, 4].map((form) => resultOf(node, 'late', [source, form])));
-  assert.deepEqual(await Promise.all(late), Array(10).fill('caught'));
+  for (const [kind, host] of [['late', node], ['late-0.5', await aspen.connect(process.env.ASPEN_TICKET, { defaults: '0.5' })]]) {
+    await host.jobs.workflow(kind, async ([source, form], flow) => {
+      const branch = FORMS[form](SOURCES[source](flow));
+      await flow.step('pack', () => sleep(300));
+      return branch.catch(() => 'caught');
+    }, { strict: true, concurrency: 16 });
+    const late = [0, 1].flatMap((source) => [0, 1, 2, 3, 4].map((form) => resultOf(host, kind, [source, form])));
+    assert.deepEqual(await Promise.all(late), Array(10).fill('caught'));
+  }
   assert.doesNotMatch(logged.join(), /a branch that nothing awaited/);
 
   await node.jobs.workflow('ignored', async (_, flow) => {
