@@ -21,7 +21,7 @@ FAILED_BRANCH = r"aspen: job \S+ warns: a branch has failed, and nothing has awa
 WARNINGS = {
     "branches.cjs": FAILED_BRANCH,
     "realms.cjs": FAILED_BRANCH,
-    "losers.cjs": r"aspen: job \S+ is paused, .* lost a race.*|.*\[ASPEN_WORKFLOW\] .* lost a race.*|\(Use `bun --trace.*",
+    "losers.cjs": r"(aspen: job \S+ is paused,|.*\[ASPEN_WORKFLOW\]) .* lost a race.*|\(Use `bun --trace.*",
 }
 UNSAVED = r"aspen: daemon \S+ (was not saved at exit: this runtime cannot|is closed without a checkpoint).*"
 
