@@ -410,6 +410,7 @@ int32_t aspen_node_close(aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, as
 }
 
 void aspen_node_free(aspen_node_t* node) {
+  const aspen::capi::ExitDelay delay;
   delete node;
 }
 

@@ -2,6 +2,7 @@
 
 #include <pthread.h>
 
+#include <condition_variable>
 #include <future>
 
 #include "capi/process/simulated.h"
@@ -18,6 +19,8 @@ constexpr DurationNs kExitFlushTime = 10 * kSecond;
 struct ExitState {
   std::mutex mutex;
   std::vector<std::weak_ptr<NodeHandle>> nodes;
+  size_t frees = 0;  // in progress
+  std::condition_variable freed;
   std::atomic<bool> armed = false;  // from the first node until a flush has run out of time
 };
 
@@ -49,14 +52,17 @@ void flush_open_nodes() {
   };
   const auto buses = [](module::ModuleSet& all) { return all.get<bus::Buses>().flush_all(); };
   std::vector<std::future<void>> flushes;
-  const std::lock_guard lock(exit_state->mutex);
+  std::unique_lock lock(exit_state->mutex);
   for (const std::weak_ptr<NodeHandle>& weak : exit_state->nodes) {
     const std::shared_ptr<NodeHandle> node = weak.lock();
     if (node == nullptr) continue;
     flushes.push_back(begin_flush(*node, "messages", channels));
     flushes.push_back(begin_flush(*node, "events", buses));
   }
+  lock.unlock();
   for (const std::future<void>& flush : flushes) flush.wait();
+  lock.lock();
+  exit_state->freed.wait(lock, [] { return exit_state->frees == 0; });
 }
 
 // On another thread, because exit() may be called by a signal handler whose thread holds one of the locks.
@@ -91,6 +97,16 @@ void flush_at_exit(const std::shared_ptr<NodeHandle>& node) {
   exit_state->nodes.push_back(node);
   // This one runs before the static objects of RocksDB are destroyed.
   if (!exit_state->armed.exchange(true)) (void)std::atexit(flush_before_exit);
+}
+
+ExitDelay::ExitDelay() {
+  const std::lock_guard lock(exit_state->mutex);
+  ++exit_state->frees;
+}
+
+ExitDelay::~ExitDelay() {
+  const std::lock_guard lock(exit_state->mutex);
+  if (--exit_state->frees == 0) exit_state->freed.notify_all();
 }
 
 }  // namespace aspen::capi

@@ -12,4 +12,13 @@ namespace aspen::capi {
 
 void flush_at_exit(const std::shared_ptr<NodeHandle>& node);
 
+// Held while a node is freed. That node flushes itself, and an exit() on another thread waits for it.
+class ExitDelay {
+ public:
+  ExitDelay();
+  ~ExitDelay();
+  ExitDelay(const ExitDelay&) = delete;
+  ExitDelay& operator=(const ExitDelay&) = delete;
+};
+
 }  // namespace aspen::capi

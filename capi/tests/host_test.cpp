@@ -108,6 +108,25 @@ TEST_F(Host, AnExitSendsWhatWasAcceptedAndFailsNoOtherThread) {
   EXPECT_EQ(stored.poll().get().front().data, "{}");
 }
 
+TEST_F(Host, AnExitWaitsForANodeThatAnotherThreadFrees) {
+  constexpr size_t kCount = 300;
+  const aspen::Node member = found();
+  const aspen::Subscription results =
+      member.channel_subscribe("done", {.delivery = aspen::Delivery::kReliable}).get();
+  const auto publish_and_exit = [ticket = member.ticket_new().get()] {
+    static std::atomic<bool> published = false;
+    std::thread([ticket] {
+      const aspen::Node node = aspen::connect(ticket).get();
+      for (size_t i = 0; i < kCount; ++i) node.channel_publish("done", std::string(10'000, 'x')).get();
+      published = true;
+    }).detach();
+    while (!published) std::this_thread::sleep_for(100us);
+    std::exit(0);
+  };
+  EXPECT_EXIT(publish_and_exit(), testing::ExitedWithCode(0), "");
+  for (size_t count = 0; count < kCount;) count += results.next({.timeout = 10s}).get().size();
+}
+
 }  // namespace
 
 // NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name)
