@@ -231,7 +231,12 @@ TEST_F(Reads, FreeingTheNodeClosesItWhileAnotherThreadUsesAHandle) {
   for (int i = 0; i < 10; ++i) {
     const Subscription subscription = subscribe(node(), "a");
     const std::jthread user([&](const std::stop_token& stop) {
-      while (!stop.stop_requested()) start(aspen_subscription_statistics, subscription.get(), nullptr);
+      while (!stop.stop_requested()) {
+        // In bursts, which stay below the limit of operations in flight.
+        Op last;
+        for (int j = 0; j < 64; ++j) last = start(aspen_subscription_statistics, subscription.get(), nullptr);
+        status_of(last);
+      }
     });
     publish("1");
     node_.reset();
