@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import inspect
-import os
-import threading
 from contextvars import Context, copy_context
 from functools import partial
 from typing import Any, NamedTuple, Protocol
@@ -13,10 +11,10 @@ from .. import _native
 from .._base import _origin
 from .._base._callables import Bridge, awaited
 from .._base._calls import Call
-from .._base._dispatcher import Dispatcher, Loop, describe
+from .._base._dispatcher import Loop, describe
 from .._base._durations import Duration, to_nanoseconds
 from .._base._failure import FailureLog
-from .._base._intake import Intake
+from .._base._intake import SharedDispatcher
 from .._base._lazy import asyncio
 from .._base._lifetime import NodeBase
 from .._base._notebook import replacing
@@ -25,14 +23,12 @@ from .._payload._encoder import to_json
 from .._payload._handlers import annotation_error
 from .._tracing import _deferred
 from .._tracing._interceptors import Operation
-from ..errors import AspenError
 from ._actor_class import ActorClass, actor_class, has_declared_state
 from ._actor_context import ActorContext, Effect, in_actor
 from ._lazy import _legacy_formats
 from ._state import DeclaredFormat, SnapshotFormat
 
 _THREADS_MAX = 1024
-_LINGER_SECONDS = 0.05  # that a worker without work waits for the next batch itself
 _STATE_BYTES_MAX: int = _native.limits()["ACTOR_STATE_BYTES"]
 _NOT_AWAITABLE = frozenset((type(None), bool, int, float, str, list, dict))
 
@@ -60,59 +56,29 @@ class _Work(NamedTuple):
     key: str
 
 
-class Host(Dispatcher):
+class Host(SharedDispatcher):
     def __init__(
         self, node: NodeBase, cls: ActorClass, state: StateFormat, handle: _native.ActorHost, loop: Loop
     ) -> None:
-        super().__init__(node, cls.kind, handle, loop)
+        super().__init__(node, cls.kind, handle, loop, partial(_native.actor_host_next, handle, 0))
         node._hosts_daemons = True
         self._class = cls
         self._state = state
         self._handle = handle
-        self._pool = Pool(f"aspen actor {cls.kind}", _THREADS_MAX)
+        self._pool = Pool(f"aspen actor {cls.kind}", _THREADS_MAX, fetch=self._linger)
         self._failures = FailureLog()
         self._bridges: dict[Bridge, None] = {}  # ordered, for replays
-        self._next = partial(_native.actor_host_next, handle, 0)
-        self._intake = Intake(self._next) if loop is None else None
-        self._lingering = threading.Lock()
 
-    def _fetch(self) -> Call[bool]:
-        return Call(self._next, self._dispatch)
-
-    def _fetch_blocking(self) -> bool:
-        assert self._intake is not None
-        return self._intake.take(self._dispatch, None) is not False
-
-    def _dispatch(self, op: _native.Op, kept: list[list[_Work]] | None = None) -> bool:
-        """With `kept`, the first actor's calls are added to it and not to the pool."""
+    def _dispatch(self, op: _native.Op) -> bool:
         batches: list[list[_Work]] = []
         for work in map(_Work._make, [] if self.node.closed else _native.read_actor_work_list(op)):
             if not work.follows:
                 batches.append([])
             batches[-1].append(work)
         for batch in batches:
-            if kept is None or kept:
-                self._pool.submit(batch[0].id, partial(Context().run, self._work, batch))
-            else:
-                kept.append(batch)
+            # A context of its own, so that an idle thread keeps nothing alive.
+            self._pool.submit(batch[0].id, partial(Context().run, self._work_off, batch))
         return bool(batches)
-
-    def _work(self, first: list[_Work]) -> None:
-        """Requires: a context of its own, so that an idle thread keeps nothing alive."""
-        pid, kept = os.getpid(), [first]
-        while kept:
-            self._work_off(kept.pop())
-            # After a fork in a method, the work is the parent's.
-            if self._intake is None or os.getpid() != pid or self._pool._jobs:
-                return
-            if not self._lingering.acquire(blocking=False):
-                return
-            try:
-                self._intake.take(partial(self._dispatch, kept=kept), _LINGER_SECONDS)
-            except AspenError:
-                pass  # the next operation fails too, and the fetcher gets that one
-            finally:
-                self._lingering.release()
 
     def _abandon(self) -> None:
         self._pool.close()

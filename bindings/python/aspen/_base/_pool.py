@@ -44,9 +44,13 @@ class Pool:
 
     One thread is woken at a time, and it wakes the next if jobs remain. So a job that blocks delays no other, while a
     burst of short jobs runs on one thread instead of passing the GIL around.
+
+    One thread at a time calls `fetch` before it sleeps. That thread runs what `fetch` submits, so none is woken.
     """
 
-    def __init__(self, name: str, threads_max: int, threads_kept: int = 0) -> None:
+    def __init__(
+        self, name: str, threads_max: int, threads_kept: int = 0, fetch: Callable[[], None] | None = None
+    ) -> None:
         self._name = name
         self._threads_max = threads_max
         self._threads_kept = threads_kept  # however long they are idle
@@ -57,12 +61,15 @@ class Pool:
         self._idle = 0
         self._waking = False  # a thread was notified or started, and has not looked at the jobs yet
         self._closed = False
+        self._fetch = fetch
+        self._fetcher: int | None = None  # the thread that is in `fetch`
 
     def submit(self, key: int, job: Callable[[], None]) -> None:
         """Requires: `job` does not raise, and no waiting job has `key`. Then ask `is_starved` until it is false."""
         with self._lock:
             self._jobs[key] = job
-            self._wake_one()
+            if self._fetcher != threading.get_ident():
+                self._wake_one()
 
     def submit_or_raise(self, key: int, job: Callable[[], None]) -> None:
         """As `submit`, but raises RuntimeError if no thread can run the job."""
@@ -95,6 +102,7 @@ class Pool:
         """Drops the waiting jobs. Does not wait for running ones."""
         with self._lock:
             self._closed = True
+            self._fetch = None
             self._jobs.clear()
             self._changed.notify_all()
 
@@ -122,6 +130,18 @@ class Pool:
                 if os.getpid() != pid:  # the handler forked, and this is the child: the other jobs are the parent's
                     raise SystemExit
             del job  # an idle thread must not keep a request alive
+            if self._fetch and not self._jobs:
+                self._fetch_jobs()
+
+    def _fetch_jobs(self) -> None:
+        with self._lock:
+            if self._fetcher is not None or not (fetch := self._fetch):
+                return
+            self._fetcher = threading.get_ident()
+        try:
+            fetch()
+        finally:
+            self._fetcher = None
 
     def _take(self) -> Callable[[], None] | None:
         with self._lock:

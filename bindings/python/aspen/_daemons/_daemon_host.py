@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import inspect
 import io
-import os
 import sys
 import threading
 from abc import ABC, abstractmethod
@@ -22,10 +21,10 @@ from .._base import _origin
 from .._base._arguments import to_name, to_prefixes
 from .._base._callables import Bridge, awaited
 from .._base._calls import Call
-from .._base._dispatcher import Dispatcher, Loop, check_function, describe
+from .._base._dispatcher import Loop, check_function, describe
 from .._base._durations import Duration, to_nanoseconds
 from .._base._failure import FailureLog
-from .._base._intake import Intake
+from .._base._intake import SharedDispatcher
 from .._base._keys import to_bytes
 from .._base._lazy import asyncio
 from .._base._lifetime import NodeBase
@@ -51,7 +50,6 @@ from ._daemon_event import (
 
 KIND_THREADS_MAX = 1024  # a daemon holds a thread only while it has work
 _THREADS_KEPT = int(sys.version_info[:2] == (3, 12))  # which starts no thread at exit, when snapshots need one
-_LINGER_SECONDS = 0.05  # that a worker without work waits for the next batch itself
 
 
 class Daemon(ABC):
@@ -156,19 +154,16 @@ def _check_methods(daemon: object, name: str) -> None:
             check_function(getattr(daemon, method), f"{name}.{method}")
 
 
-class Host(Dispatcher):
+class Host(SharedDispatcher):
     def __init__(self, node: NodeBase, kind: str, handle: _native.DaemonHost, factory: Factory, loop: Loop) -> None:
-        super().__init__(node, kind, handle, loop)
+        super().__init__(node, kind, handle, loop, partial(_native.daemon_host_next, handle, 0))
         node._hosts_daemons = True
         self._failures = FailureLog()
         self._handle = handle
         self._factory = factory
-        self._pool = Pool(f"aspen daemon {kind}", KIND_THREADS_MAX, _THREADS_KEPT)
+        self._pool = Pool(f"aspen daemon {kind}", KIND_THREADS_MAX, _THREADS_KEPT, self._linger)
         self._instances: dict[int, _Instance] = {}
         self._lock = threading.Lock()  # guards each instance's `queue` and `scheduled`
-        self._next = partial(_native.daemon_host_next, handle, 0)
-        self._intake = Intake(self._next) if loop is None else None
-        self._lingering = threading.Lock()
         self._fetching: _native.Op | None = None  # of the event loop, until it is dispatched
         node._root._daemon_stores.add(node._native)
         node._root._daemon_hosts.add(self)
@@ -211,12 +206,7 @@ class Host(Dispatcher):
             while run(self._fetch()):
                 pass
 
-    def _fetch_blocking(self) -> bool:
-        assert self._intake is not None
-        return self._intake.take(self._dispatch, None) is not False
-
-    def _dispatch(self, op: _native.Op, kept: list[_Instance] | None = None) -> bool:
-        """With `kept`, the first instance that gets work is added to it and not to the pool."""
+    def _dispatch(self, op: _native.Op) -> bool:
         self._fetching = None
         batch = [] if self.node.closed else _native.read_daemon_work_list(op)
         for work in map(_Work._make, batch):
@@ -233,29 +223,14 @@ class Host(Dispatcher):
                 else:
                     instance.queue.append(work)
                 scheduled, instance.scheduled = instance.scheduled, True
-            if scheduled:
-                continue
-            if kept is None or kept:
+            if not scheduled:
                 self._pool.submit(work.instance, partial(Context().run, self._work, instance))
-            else:
-                kept.append(instance)
         return bool(batch)
 
-    def _work(self, first: _Instance) -> None:
+    def _work(self, instance: _Instance) -> None:
         """Requires: a context of its own, so that an idle thread keeps nothing alive."""
-        pid, kept = os.getpid(), [first]
-        while kept:
-            in_daemon.set(kept[-1])
-            self._work_off(kept.pop())
-            # After a fork in a handler, the work is the parent's.
-            if self._intake is None or os.getpid() != pid or not self._lingering.acquire(blocking=False):
-                return
-            try:
-                self._intake.take(partial(self._dispatch, kept=kept), _LINGER_SECONDS)
-            except AspenError:
-                pass  # the next operation fails too, and the fetcher gets that one
-            finally:
-                self._lingering.release()
+        in_daemon.set(instance)
+        self._work_off(instance)
 
     def _abandon(self) -> None:
         self._pool.close()

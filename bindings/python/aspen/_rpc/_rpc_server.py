@@ -15,9 +15,10 @@ from .._base._arguments import to_name
 from .._base._callables import Bridge, awaited
 from .._base._calls import Call, _nothing
 from .._base._defaults import defaults_of
-from .._base._dispatcher import Dispatcher, Loop, check_function, describe, is_async, log
+from .._base._dispatcher import Loop, check_function, describe, is_async, log
 from .._base._durations import Duration, to_nanoseconds, to_wait_ns
 from .._base._failure import FailureLog, stack_of
+from .._base._intake import SharedDispatcher
 from .._base._lazy import _aio_run, asyncio
 from .._base._lifetime import NodeBase
 from .._base._notebook import replacing
@@ -43,19 +44,20 @@ METHOD_THREADS_MAX = 256  # per method, so that one that hangs cannot starve the
 _PLAIN_REPLIES = frozenset((type(None), bool, int, float, str, bytes, list, dict))  # skip the slow isinstance checks
 
 
-class Server(Dispatcher):
+class Server(SharedDispatcher):
     # Set them before it runs.
     inherit_deadline = False
     send_stacks = False
+    _context: contextvars.Context  # of the fetching thread, whichever thread dispatches
 
     def __init__(
         self, node: NodeBase, name: str, handle: _native.Service, handlers: Methods, loop: Loop, concurrency_max: int
     ) -> None:
-        super().__init__(node, name, handle, loop)
+        super().__init__(node, name, handle, loop, partial(_native.service_next, handle, 0))
         self._handle = handle
         self._handlers = handlers
         self._pools = {
-            method: Pool(f"aspen {name}.{method}", max(METHOD_THREADS_MAX, concurrency_max))
+            method: Pool(f"aspen {name}.{method}", max(METHOD_THREADS_MAX, concurrency_max), fetch=self._linger)
             for method, (handler, _) in handlers.items()
             if loop is None or not is_async(handler)
         }
@@ -67,8 +69,9 @@ class Server(Dispatcher):
         grace_ns = to_wait_ns(grace, "grace")
         return Call(partial(_native.service_drain_within, self._handle, grace_ns, to_nanoseconds(timeout)), _nothing)
 
-    def _fetch(self) -> Call[bool]:
-        return Call(partial(_native.service_next, self._handle, 0), self._dispatch)
+    def run(self) -> None:
+        self._context = contextvars.copy_context()
+        super().run()
 
     def _dispatch(self, op: _native.Op) -> bool:
         requests = _native.read_rpc_request_list(op)
@@ -84,8 +87,9 @@ class Server(Dispatcher):
                     call._origin = call._as_parent.lifetime = _native.Lifetime(request[9], request[6])
             invoke = partial(self._intercept if self.node._interceptors else self._invoke, call, data, encoding)
             if pool := self._pools.get(method):
+                context = contextvars.copy_context() if self._loop else self._context.copy()
                 try:
-                    pool.submit_or_raise(id, partial(contextvars.copy_context().run, self._answer, call, invoke))
+                    pool.submit_or_raise(id, partial(context.run, self._answer, call, invoke))
                 except RuntimeError as error:
                     self._fail(call, error)
             else:  # only an asyncio node has such handlers, and it dispatches on its event loop
