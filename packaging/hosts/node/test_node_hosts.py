@@ -23,7 +23,6 @@ WARNINGS = {
     "realms.cjs": FAILED_BRANCH,
     "losers.cjs": r"(aspen: job \S+ is paused,|.*\[ASPEN_WORKFLOW\]) .* lost a race.*|\(Use `bun --trace.*",
 }
-UNSAVED = r"aspen: daemon \S+ (was not saved at exit: this runtime cannot|is closed without a checkpoint).*"
 
 
 def without(warning, output):
@@ -36,8 +35,7 @@ def without(warning, output):
     ["tour.mjs", "branches.cjs", "collection.cjs", "contexts.cjs", "losers.cjs", "realms.cjs", "second_load.cjs"],
 )
 def test_program(here, runtime, program):
-    warning = UNSAVED if (runtime, program) == ("bun", "contexts.cjs") else WARNINGS.get(program)
-    assert without(warning, here(*RUNTIMES[runtime], program)) == "ok\n"
+    assert without(WARNINGS.get(program), here(*RUNTIMES[runtime], program)) == "ok\n"
 
 
 @pytest.mark.parametrize("runtime", RUNTIMES)

@@ -19,6 +19,9 @@ const handOvers = shared('handOvers', () => new Set());
 /** @type {{ context: vm.Context, script: vm.Script } | undefined} */
 let observer;
 
+/** Bun's contexts share one microtask queue, but it can read a promise's state. */
+const peek = /** @type {any} */ (globalThis).Bun?.peek;
+
 /**
  * The outcome of `await value`, or undefined if that would have to wait. A promise's callback goes to the microtask queue
  * of the callback's context. So a context with a queue of its own gets the outcome, and none of the program's code runs.
@@ -26,6 +29,11 @@ let observer;
  */
 function settledNow(/** @type {any} */ value) {
   if (!isPromise(value)) return typeof value?.then === 'function' ? undefined : { status: 'fulfilled', value };
+  if (peek) {
+    const status = peek.status(value);
+    if (status === 'pending') return undefined;
+    return status === 'fulfilled' ? { status, value: peek(value) } : { status, reason: peek(value) };
+  }
   observer ??= {
     context: vm.createContext({}, { microtaskMode: 'afterEvaluate' }),
     script: new vm.Script(`{
