@@ -85,7 +85,7 @@ lint: ## run the linters and type checkers
 	@scripts/lint
 
 demo: ## count words in four languages through a live migration and a crash (INPUT=FILE)
-	@scripts/setup-demo
+	@scripts/installing/setup-demo
 	@build/venv/bin/python scripts/demo --check-input $${INPUT:+"$$INPUT"}
 	$(CONFIGURE)
 	@cmake --build --preset release --target aspen_command example_print_counts

@@ -1,6 +1,6 @@
 # What bench/kv and bench/vs_etcd measure beside the store: what bounds it, and reads in the leader's process.
 foreach(name fdatasync round_trip leader_reads)
-  add_executable(bench_${name} ${name}.cc)
+  add_executable(bench_${name} cpp/${name}.cc)
   target_link_libraries(bench_${name} PRIVATE aspen_tools)
   set_target_properties(bench_${name} PROPERTIES
     OUTPUT_NAME ${name} BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../lib")
@@ -21,7 +21,7 @@ foreach(name rpc_load channel_load scale_load distance_load frozen_load overload
 endforeach()
 
 # The journal, beside the bare ways to make bytes durable.
-add_executable(journal_bench journal_bench.cc)
+add_executable(journal_bench cpp/journal_bench.cc)
 target_link_libraries(journal_bench PRIVATE aspen_journal nlohmann_json::nlohmann_json)
 find_path(URING_INCLUDE_DIR liburing.h)
 find_library(URING_LIBRARY uring)
@@ -32,14 +32,14 @@ if(URING_INCLUDE_DIR AND URING_LIBRARY)
 endif()
 
 # The groups of a node.
-add_executable(groups_bench groups_bench.cc)
+add_executable(groups_bench cpp/groups_bench.cc)
 target_link_libraries(groups_bench PRIVATE aspen_node nlohmann_json::nlohmann_json)
 
-# bench/networking runs it.
+# bench/network/networking.py runs it.
 add_executable(find_bench cpp/find_bench.cc)
 target_link_libraries(find_bench PRIVATE aspen_mesh)
 
-# bench/wasm runs it.
+# bench/work/wasm.py runs it.
 add_executable(wasm_start cpp/wasm_start.cc)
 target_link_libraries(wasm_start PRIVATE aspen aspen_wasm)
 
@@ -49,13 +49,13 @@ target_link_libraries(mesh_sim PRIVATE aspen_lab nlohmann_json::nlohmann_json)
 aspen_use_pch(mesh_sim aspen_engine_pch)
 
 # bench/rt builds and runs these: the kernel, and what it is compared with.
-add_library(bench_micro STATIC micro.cc)
+add_library(bench_micro STATIC cpp/micro.cc)
 target_link_libraries(bench_micro PUBLIC aspen_options nlohmann_json::nlohmann_json)
-add_executable(rt_bench rt_bench.cc)
+add_executable(rt_bench cpp/rt_bench.cc)
 target_link_libraries(rt_bench PRIVATE bench_micro aspen_rt)
 find_path(ASIO_INCLUDE_DIR asio.hpp)
 if(ASIO_INCLUDE_DIR)
-  add_executable(asio_bench asio_bench.cc)
+  add_executable(asio_bench cpp/asio_bench.cc)
   target_link_libraries(asio_bench PRIVATE bench_micro Threads::Threads)
   target_include_directories(asio_bench SYSTEM PRIVATE ${ASIO_INCLUDE_DIR})
   # Its configuration takes clang's coroutines for the ones of the old technical specification.

@@ -19,7 +19,7 @@ DEMO_PYTHON = os.path.join(os.path.dirname(HERE), "build", "demo", "venv", "bin"
 
 def run(command, statuses, *more):
     """The document that bench/COMMAND prints."""
-    arguments = [sys.executable, os.path.join(HERE, command), "--quick", "--build", BUILD, "-o", "json", *more]
+    arguments = [sys.executable, os.path.join(HERE, "run"), command, "--quick", "--build", BUILD, "-o", "json", *more]
     if command == "rt":
         arguments.append("--built")
     result = subprocess.run(arguments, capture_output=True, text=True)

@@ -93,7 +93,7 @@ if(ASPEN_TESTS)
   add_executable(capi_reads_test EXCLUDE_FROM_ALL tests/reads_test.cc)  # for scripts/mutants
   target_link_libraries(capi_reads_test PRIVATE aspen_with_mutants aspen_options GTest::gtest_main Threads::Threads)
 
-  # With symbols, for bench/profile.
+  # With symbols, for bench/store/profile.py.
   aspen_shared(aspen_unstripped)
   set_target_properties(aspen_unstripped PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
   if(NOT ASPEN_SANITIZE)

@@ -139,7 +139,7 @@ endfunction()
 # X_fuzz.cc as X_fuzz. `LINKS` are the modules below it and the third-party libraries it uses. Options:
 #   TEST_LINKS LIBRARY...  linked by NAME_test and the fuzz targets only, such as aspen_node for tests that start whole nodes
 #   LONG_TESTS FILTER      a GoogleTest filter: these cases run in `make test-long` instead of `make test`
-#   REPEATS FILTER...      likewise for `scripts/test --full` (scripts/repeats.toml)
+#   REPEATS FILTER...      likewise for `scripts/test --full` (scripts/testing/repeats.toml)
 #
 # Under the asan preset X_fuzz is a libFuzzer program (`make fuzz` runs it); otherwise it reads the committed
 # inputs of corpus/X once. Either way that reading is a test, so that no finding comes back.

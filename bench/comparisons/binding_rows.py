@@ -1,4 +1,4 @@
-"""The rows that measure Python, Node and Go: RPC for bench/vs_grpc, and gets for bench/embedded_gets."""
+"""The rows that measure Python, Node and Go: RPC for bench/vs_grpc, and gets for bench/store/embedded_gets.py."""
 
 import argparse
 import os
@@ -9,10 +9,10 @@ from functools import cache, partial
 from pathlib import Path
 
 from measuring.harness import Goal, Installed, Result, Row, System, Trial
-from report import ROOT, say
+from measuring.report import ROOT, say
 
 sys.path.append(f"{ROOT}/scripts")
-import demo_support  # noqa: E402
+from running import demo_support  # noqa: E402
 
 Command = Callable[[str], list[str]]  # of a load, given its work: serve, call or get
 

@@ -16,8 +16,8 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, BinaryIO
 
-from clusters import MEMBERS, Aspen
-from report import run_json, say
+from measuring.clusters import MEMBERS, Aspen
+from measuring.report import run_json, say
 
 NAME = "a store six times its cache"
 ROWS = {

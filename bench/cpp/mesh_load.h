@@ -1,4 +1,4 @@
-// What the programs of bench/vs_nats and bench/scale share. They print the lines of
+// What the programs of bench/vs_nats and bench/messaging/scale.py share. They print the lines of
 // bench/measuring/harness.py, and run until they are killed or an operation fails.
 #pragma once
 

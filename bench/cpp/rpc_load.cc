@@ -1,5 +1,5 @@
 // aspen's side of bench/vs_grpc, through aspen.h with one application thread. grpc_load.cc does the same
-// work. bench/blob_transfer.py runs the blob loads.
+// work. bench/work/blob_transfer.py runs the blob loads.
 //
 //   rpc_load serve --dir DIR | --target TICKET
 //   rpc_load relay --target TICKET --listen-tcp HOST:PORT

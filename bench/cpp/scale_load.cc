@@ -1,5 +1,5 @@
-// The load of bench/scale: one node publishes to, or calls, the names of its peers in turn. Needs
-// $ASPEN_TICKET.
+// The load of bench/messaging/scale.py: one node publishes to, or calls, the names of its peers in turn.
+// Needs $ASPEN_TICKET.
 //
 // All nodes are in this process, so that it can start the next operation when a message has been read.
 #include <CLI/CLI.hpp>

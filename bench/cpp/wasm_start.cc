@@ -1,4 +1,4 @@
-// The measurements of bench/wasm.
+// The measurements of bench/work/wasm.py.
 //
 //   wasm_start DIRECTORY MODULE SECONDS
 //
@@ -137,7 +137,7 @@ void time_round(const char* system, size_t in_flight, double seconds, auto run, 
 }  // namespace
 
 int main(int argc, char** argv) {
-  require(argc == 4 && std::getenv("ASPEN_WASMTIME") != nullptr, "run it through bench/wasm");
+  require(argc == 4 && std::getenv("ASPEN_WASMTIME") != nullptr, "run it through `bench/run wasm`");
   std::ifstream file(argv[2], std::ios::binary);
   const std::string binary(std::istreambuf_iterator<char>(file), {});
   const double seconds = std::atof(argv[3]) / kRounds;

@@ -4,7 +4,7 @@ import json
 import socket
 from pathlib import Path
 
-from clusters import MEMBERS, Cluster, free_ports, until
+from measuring.clusters import MEMBERS, Cluster, free_ports, until
 
 
 class JetStream(Cluster):

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from measuring.namespaces import NO_NAMESPACE
-from report import say
+from measuring.report import say
 
 MOUNT = Path("/sys/fs/cgroup")
 REMEDY = "run as root; with cgroup v2, alone in a control group: `systemd-run --scope -p Delegate=yes COMMAND`"

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from functools import cache
 from pathlib import Path
 
-from report import say
+from measuring.report import say
 
 MTU = 1500
 NO_NAMESPACE = 77  # the exit status, which test runners take as "skipped"

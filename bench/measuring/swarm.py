@@ -14,7 +14,7 @@ import time
 from abc import ABC, abstractmethod
 from pathlib import Path
 
-from clusters import MEMBERS, Aspen, free_ports
+from measuring.clusters import MEMBERS, Aspen, free_ports
 
 from measuring.harness import Process, Trial, program
 

@@ -1,4 +1,4 @@
-// For bench/console: loads each view from each cluster in turn, and prints the milliseconds to its first screen.
+// For bench/layers/console.py: loads each view from each cluster in turn, and prints the milliseconds to its first screen.
 import children from 'node:child_process';
 import { launch } from '../../layers/console/tests/browser.mjs';
 

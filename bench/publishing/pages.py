@@ -9,7 +9,7 @@ from comparisons import cold_store
 from measuring.harness import HEADINGS, number
 from publishing.chart import draw
 from publishing.headlines import Headlines, Rows
-from report import ROOT
+from measuring.report import ROOT
 
 
 def rows_of(name: str, document: Any) -> Rows:

@@ -1,4 +1,4 @@
-"""For bench/console: submits JOBS jobs, spawns DAEMONS daemons on two hosts, prints a line, and keeps hosting them."""
+"""For the benchmark: submits JOBS jobs, spawns DAEMONS daemons on two hosts, prints a line, and keeps hosting them."""
 
 import contextlib
 import json

@@ -1,4 +1,4 @@
-"""The writer of bench/deploy: puts one key after another until it gets a line, and prints the slowest put."""
+"""The writer of bench/layers/deploy.py: puts one key after another until it gets a line, and prints the slowest put."""
 
 import json
 import select

@@ -1,4 +1,4 @@
-"""One row of bench/rpc_memory. With LOAD and AMOUNT it is the caller, and starts itself again as the provider."""
+"""One row of the benchmark. With LOAD and AMOUNT it is the caller, and starts itself again as the provider."""
 
 import asyncio
 import json

@@ -1,4 +1,4 @@
-"""The Python loads of bench/sql. harness.py describes what they print."""
+"""The Python loads of bench/layers/sql.py. harness.py describes what they print."""
 
 import argparse
 import json

@@ -1,4 +1,4 @@
-"""One row of bench/subscriptions: prints the cost of COUNT subscriptions as JSON."""
+"""One row of bench/messaging/subscriptions.py: prints the cost of COUNT subscriptions as JSON."""
 
 import json
 import os

@@ -56,7 +56,7 @@ env --default-signal go test -count=1 -v -race "$@" ./...
 if [ $# = 0 ] && [ -z "${ASPEN_TEST_STORE:-}" ]; then
   echo "go: a sample in a named store"
   sample=$(grep -ho '^func Test[A-Za-z0-9_]*' ./*_test.go | cut -c6- |
-    "$root/scripts/store_sample" 15 'TestActors$' TestWorkflowHas | paste -sd '|')
+    "$root/scripts/testing/store_sample" 15 'TestActors$' TestWorkflowHas | paste -sd '|')
   ASPEN_TEST_STORE=tested env --default-signal go test -count=1 -v -race -run "^($sample)\$" .
 fi
 

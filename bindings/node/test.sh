@@ -59,6 +59,6 @@ run_tests "$@" "${files[@]}"
 if [ $# = 0 ] && [ -z "${ASPEN_TEST_STORE:-}${ASPEN_TEST_FILES:-}" ]; then
   echo "node: a sample in a named store"
   export ASPEN_TEST_STORE=tested
-  mapfile -t sample < <(printf '%s\n' test/*.test.mjs | "$root/scripts/store_sample" 2 /actor.test /workflows.test)
+  mapfile -t sample < <(printf '%s\n' test/*.test.mjs | "$root/scripts/testing/store_sample" 2 /actor.test /workflows.test)
   run_tests "${sample[@]}"
 fi

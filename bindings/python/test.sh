@@ -62,6 +62,6 @@ if [ $# = 0 ] && [ -z "${ASPEN_TEST_STORE:-}${ASPEN_TEST_FILES:-}" ]; then
   say "a sample in a named store"
   export ASPEN_TEST_STORE=tested
   mapfile -t sample < <(run_pytest --collect-only tests | grep '^tests/.*::' |
-    "$root/scripts/store_sample" 40 test_actors.py test_workflow_behaviours.py)
+    "$root/scripts/testing/store_sample" 40 test_actors.py test_workflow_behaviours.py)
   run_pytest -ra "${sample[@]}"
 fi

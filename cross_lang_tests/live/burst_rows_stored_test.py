@@ -6,7 +6,7 @@ import json
 import aspen
 from burst_settings import WAIT
 from burst_support import DIGITS, KIB, MIB, NAME, Burst, collect, name_of, row, until
-from demo_support import BUILD
+from running.demo_support import BUILD
 
 
 async def put_all(burst: Burst) -> None:

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import pytest
 from aspen import aio
-from demo_support import BUILD, Cluster, Node
+from running.demo_support import BUILD, Cluster, Node
 
 SETTINGS = ["embedded", "three_members", "prefix_ticket", "slow_link"]
 PREFIX = "team-"

@@ -19,7 +19,7 @@ import pytest
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "scripts"))
 
-from demo_support import BUILD, WORK, Cluster, checked  # noqa: E402
+from running.demo_support import BUILD, WORK, Cluster, checked  # noqa: E402
 
 sys.path += map(str, Path(WORK).glob("venv/lib/*/site-packages"))  # for the tests that import aspen themselves
 

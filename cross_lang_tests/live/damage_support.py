@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, Self
 
 import aspen
-from demo_support import ASPEN
+from running.demo_support import ASPEN
 
 COMMAND = os.environ.get("ASPEN_TEST_COMMAND", ASPEN)
 WAIT = 60

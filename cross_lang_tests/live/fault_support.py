@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from conftest import PYTHON, SOURCES, interrupt
-from demo_support import ASPEN
+from running.demo_support import ASPEN
 from nat_support import NatNetwork, World  # type: ignore[attr-defined]
 
 # isort: split

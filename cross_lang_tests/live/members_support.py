@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import aspen
-from demo_support import ASPEN, Node
+from running.demo_support import ASPEN, Node
 
 
 def until(condition: Callable[[], object]) -> None:

@@ -11,7 +11,7 @@ from typing import Any, Self
 
 import pytest
 from conftest import ROOT, command
-from demo_support import ASPEN
+from running.demo_support import ASPEN
 
 sys.path.insert(0, str(ROOT / "torture"))
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from conftest import ROOT
-from demo_support import ASPEN
+from running.demo_support import ASPEN
 from discovery_support import eventually
 from nat_support import World
 

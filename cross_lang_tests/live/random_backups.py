@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import aspen
-from demo_support import ASPEN, Failure
+from running.demo_support import ASPEN, Failure
 from members_support import Members, until
 
 STORES = "shop", "mail"

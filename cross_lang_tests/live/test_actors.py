@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import aspen
-from demo_support import ASPEN
+from running.demo_support import ASPEN
 
 WAIT = 90
 

@@ -7,7 +7,7 @@ import threading
 
 import aspen
 import pytest
-from demo_support import ASPEN
+from running.demo_support import ASPEN
 from members_support import Members, Sum, until
 
 

@@ -13,7 +13,7 @@ import aspen
 import pytest
 from brokers import JetStreamCluster, Nats, Redis
 from conftest import ROOT, Programs, interrupt
-from demo_support import ASPEN, Node
+from running.demo_support import ASPEN, Node
 from discovery_support import eventually
 
 BROKERS = ["redis", "nats"]

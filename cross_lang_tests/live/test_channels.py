@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 from conftest import interrupt
-from demo_support import ASPEN, ROOT
+from running.demo_support import ASPEN, ROOT
 
 LANGUAGES = ["go", "node", "python"]
 VALUES = {
@@ -90,4 +90,4 @@ def test_a_new_publisher_finds_a_subscriber_right_after_all_members_restarted(cl
 
 @pytest.mark.long
 def test_ten_thousand_subscriptions_cost_linear_time_and_memory():
-    subprocess.run([f"{ROOT}/bench/subscriptions"], check=True)
+    subprocess.run([f"{ROOT}/bench/run", "subscriptions"], check=True)

@@ -10,7 +10,7 @@ from itertools import count, dropwhile, islice
 import aspen
 import pytest
 from conftest import interrupt
-from demo_support import ASPEN
+from running.demo_support import ASPEN
 
 WAIT = 90
 

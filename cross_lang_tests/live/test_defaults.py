@@ -6,7 +6,7 @@ import time
 
 import aspen
 import pytest
-from demo_support import ASPEN
+from running.demo_support import ASPEN
 
 
 def run(cluster, *arguments, **variables):

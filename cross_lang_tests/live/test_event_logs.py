@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import aspen
 import pytest
-from demo_support import ASPEN
+from running.demo_support import ASPEN
 
 
 @pytest.fixture

@@ -5,7 +5,7 @@ import resource
 import subprocess
 from pathlib import Path
 
-from demo_support import ASPEN
+from running.demo_support import ASPEN
 
 
 def test_a_member_raises_its_soft_limit(tmp_path):

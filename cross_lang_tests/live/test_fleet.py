@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import aspen
 import pytest
-from demo_support import ASPEN
+from running.demo_support import ASPEN
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import aspen
 import pytest
-from demo_support import ASPEN
+from running.demo_support import ASPEN
 
 MIB = 1 << 20
 DISK_BYTES, RESERVE_BYTES = 160 * MIB, 96 * MIB

@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 import aspen
 import pytest
 from conftest import command
-from demo_support import Node
+from running.demo_support import Node
 
 MIB = 1 << 20
 MEMBER_BYTES_MAX = 1024 * MIB  # peak resident memory, with everything kept

@@ -5,9 +5,9 @@ import os
 import socket
 import subprocess
 
-import grpc_programs
+from running import grpc_programs
 import pytest
-from grpc_programs import GENERATED, command
+from running.grpc_programs import GENERATED, command
 
 WAIT = 180
 INTEROP = "cross_lang_tests/live/grpc_interop"

@@ -6,9 +6,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-import grpc_programs
+from running import grpc_programs
 import pytest
-from demo_support import ROOT, WORK
+from running.demo_support import ROOT, WORK
 
 FOLDER = "cross_lang_tests/live/grpc_middleware"
 # A part of an observation's name, and the subject of its row.

@@ -8,7 +8,7 @@ import time
 import aspen
 import pytest
 from conftest import Programs
-from demo_support import ASPEN
+from running.demo_support import ASPEN
 
 PAYLOAD = "a-secret-payload"  # the last word of every plan
 FLAVOURS = {"asyncio": ("python", "waiter_aio"), "gevent": ("python", "waiter")}

@@ -8,7 +8,7 @@ import subprocess
 import time
 
 import aspen
-from demo_support import BUILD
+from running.demo_support import BUILD
 
 
 @aspen.actor("bell")

@@ -10,7 +10,7 @@ import time
 
 import aspen
 import pytest
-from demo_support import WORK
+from running.demo_support import WORK
 
 LANGUAGES = "python", "node", "go"
 

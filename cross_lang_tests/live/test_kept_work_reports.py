@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 
 import aspen
-from demo_support import BUILD
+from running.demo_support import BUILD
 
 FINDINGS = (
     "the schedule default of job kind tick is stopped",

@@ -7,7 +7,7 @@ import time
 
 import pytest
 from conftest import interrupt
-from demo_support import ASPEN
+from running.demo_support import ASPEN
 
 LANGUAGES = ["python", "node", "go"]
 

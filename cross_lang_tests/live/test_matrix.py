@@ -17,7 +17,7 @@ import threading
 from pathlib import Path
 
 import pytest
-from demo_support import ASPEN
+from running.demo_support import ASPEN
 
 FIXTURE = json.loads(Path(__file__).with_name("echo_sum.json").read_text(encoding="utf-8"))
 PROGRAMS = {

@@ -11,7 +11,7 @@ from typing import Any
 
 import aspen
 from conftest import ROOT, Programs
-from demo_support import ASPEN, Cluster
+from running.demo_support import ASPEN, Cluster
 
 
 def command(cluster: Cluster, *words: str) -> subprocess.CompletedProcess[str]:

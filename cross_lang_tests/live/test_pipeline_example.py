@@ -5,7 +5,7 @@ import subprocess
 from typing import Any
 
 import aspen
-from demo_support import ROOT, WORK, checked
+from running.demo_support import ROOT, WORK, checked
 from test_sensors_example import WAIT, read_line
 
 EXAMPLE = f"{ROOT}/examples/pipeline"

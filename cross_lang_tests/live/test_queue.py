@@ -8,7 +8,7 @@ import time
 import aspen
 import pytest
 from conftest import interrupt
-from demo_support import ASPEN, ROOT, WORK
+from running.demo_support import ASPEN, ROOT, WORK
 
 LANGUAGES = "python", "node", "go"
 

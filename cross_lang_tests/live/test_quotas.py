@@ -9,7 +9,7 @@ from pathlib import Path
 
 import aspen
 import pytest
-from demo_support import ASPEN, Cluster
+from running.demo_support import ASPEN, Cluster
 
 QUOTA = 1_000_000
 PIECE = 100_000

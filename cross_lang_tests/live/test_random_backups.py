@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from demo_support import ASPEN, ROOT
+from running.demo_support import ASPEN, ROOT
 from random_backups import Scenario
 
 sys.path.append(f"{ROOT}/layers/offsite/tests")

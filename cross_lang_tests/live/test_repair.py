@@ -6,7 +6,7 @@ from pathlib import Path
 
 import aspen
 import pytest
-from demo_support import ASPEN
+from running.demo_support import ASPEN
 
 
 def damage(member, text):

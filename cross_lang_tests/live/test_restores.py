@@ -10,7 +10,7 @@ from pathlib import Path
 
 import aspen
 import pytest
-from demo_support import ASPEN, ROOT, Node
+from running.demo_support import ASPEN, ROOT, Node
 from members_support import Members, until
 
 LARGE = os.urandom(2_500_000)

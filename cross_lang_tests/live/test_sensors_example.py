@@ -4,7 +4,7 @@ import shutil
 import subprocess
 import threading
 
-from demo_support import ASPEN, ROOT, WORK, checked
+from running.demo_support import ASPEN, ROOT, WORK, checked
 
 EXAMPLE = f"{ROOT}/examples/sensors"
 WAIT = 60

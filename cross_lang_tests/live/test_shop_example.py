@@ -16,7 +16,7 @@ from typing import NamedTuple
 import aspen
 import httpx2
 import pytest
-from demo_support import ROOT, WORK, checked
+from running.demo_support import ROOT, WORK, checked
 
 EXAMPLE = f"{ROOT}/examples/shop"
 WAIT = 60

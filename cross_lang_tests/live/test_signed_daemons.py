@@ -8,7 +8,7 @@ import subprocess
 import aspen
 import pytest
 from conftest import interrupt
-from demo_support import ASPEN
+from running.demo_support import ASPEN
 from test_daemons import WAIT, command, host
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import aspen
 import pytest
-from demo_support import Cluster
+from running.demo_support import Cluster
 from operator_support import PATH, ROOT, run, until
 
 

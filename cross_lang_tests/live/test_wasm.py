@@ -12,7 +12,7 @@ from pathlib import Path
 
 import aspen
 import pytest
-from demo_support import ASPEN, COMPILE_GUEST
+from running.demo_support import ASPEN, COMPILE_GUEST
 from operator_support import until
 from wasm_support import ALLOW, failure, host_starter
 

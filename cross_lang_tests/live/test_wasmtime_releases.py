@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from demo_support import ROOT
+from running.demo_support import ROOT
 
 pytestmark = pytest.mark.long
 HERE, RELEASES = Path(__file__).parent, Path(ROOT, "build/wasmtime")

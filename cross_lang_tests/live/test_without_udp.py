@@ -9,7 +9,7 @@ from contextlib import contextmanager
 
 import pytest
 from conftest import PYTHON, ROOT
-from demo_support import ASPEN
+from running.demo_support import ASPEN
 from discovery_support import eventually
 from office_support import MEMBERS, Layout, Offices
 

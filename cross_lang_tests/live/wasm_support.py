@@ -9,7 +9,7 @@ from typing import Any
 
 import aspen
 import pytest
-from demo_support import ASPEN
+from running.demo_support import ASPEN
 
 ALLOW = [f"{name}:app/" for name in ("kv-read", "kv-write", "publish", "coordinate", "blob-read", "blob-write")]
 ALLOW += ["call:upper", "job:app/", "log-read:app/", "log-write:app/"]

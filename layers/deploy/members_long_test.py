@@ -7,7 +7,7 @@ from pathlib import Path
 from unittest import mock
 
 from cli_case import ASPEN
-from launched_cluster import end, free_address, until
+from running.launched_cluster import end, free_address, until
 from members_test import DAMAGES_ITS_DATA, MembersCase
 from stores_upgrade_long_test import old_command
 

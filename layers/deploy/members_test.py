@@ -9,7 +9,7 @@ import unittest
 from pathlib import Path
 
 from cli_case import ASPEN
-from launched_cluster import LaunchedCluster
+from running.launched_cluster import LaunchedCluster
 from layer_case import STORE
 
 # It serves as a member for a second, but withholds its ready line. Then it leaves files that no release can read.

@@ -8,8 +8,8 @@ import threading
 from pathlib import Path
 from typing import NamedTuple
 
-import process_family
-import test_counts
+from running import process_family
+from testing import test_counts
 
 from .record import ROOT
 

@@ -164,7 +164,7 @@ def long_tests(tree: Path, seed: int) -> Iterator[Part]:
             yield Part(name, command + "".join(f" -k {case}" for case in LARGE.get(name, "").split()), is_one_test=True)
     for name, command in long_pytests(tree).items():
         if name in TABLES:
-            sample = f"grep :: | ASPEN_SAMPLE_SEED={seed} scripts/store_sample {TABLES[name]}"
+            sample = f"grep :: | ASPEN_SAMPLE_SEED={seed} scripts/testing/store_sample {TABLES[name]}"
             yield Part(name, f"{command} --collect-only | {sample} | xargs -rd '\\n' {PYTEST}")
         elif LARGE.get(name) != "":
             yield Part(name, f"{command} -k {shlex.quote(' or '.join(LARGE.get(name, '').split()))}")

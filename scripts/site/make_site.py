@@ -6,7 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-import demo_support
+from running import demo_support
 import site_links
 import site_references
 from site_pages import ROOT, stage

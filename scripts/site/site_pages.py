@@ -5,7 +5,7 @@ import re
 import shutil
 from pathlib import Path
 
-from doc_pages import FENCE, TAB
+from manual.doc_pages import FENCE, TAB
 
 ROOT = Path(__file__).resolve().parents[2]
 HOME = ROOT / "docs/README.md"

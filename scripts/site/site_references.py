@@ -11,7 +11,7 @@ import textwrap
 from collections.abc import Iterator
 from pathlib import Path
 
-from demo_support import checked
+from running.demo_support import checked
 from site_pages import ROOT
 
 PYTHON_TITLES = {"base": "Options", "coord": "Coordination", "kv": "The store", "rpc": "RPC", "wasm": "WebAssembly"}

@@ -17,7 +17,7 @@ from pathlib import Path
 
 sys.path += [str(folder / "scripts") for folder in Path(__file__).resolve().parents if (folder / "cmake").is_dir()][:1]
 
-import default_signals  # noqa: E402, F401
+from running import default_signals  # noqa: E402, F401
 from cli_decoys import Decoys, Ended  # noqa: E402
 
 ASPEN = os.path.abspath(sys.argv.pop(1))  # of the program that was started

@@ -1,4 +1,4 @@
-// CoreDNS with only the plug-ins that bench/dns configures, which builds in a fraction of the time.
+// CoreDNS with only the plug-ins that bench/layers/dns.py configures, which builds in a fraction of the time.
 package main
 
 import (

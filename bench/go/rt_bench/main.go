@@ -1,5 +1,5 @@
 // Command rt_bench is what rt_bench.cc measures, done with goroutines, for bench/rt. It takes the number of
-// rounds, and prints the samples as bench/micro.h says, without allocations. One processor, as the others.
+// rounds, and prints the samples as bench/cpp/micro.h says, without allocations. One processor, as the others.
 //
 // There is no row for the await of a child: a call of a function is none.
 package main
@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// As in bench/micro.h.
+// As in bench/cpp/micro.h.
 const (
 	operations      = 5_000
 	warmUp          = 500

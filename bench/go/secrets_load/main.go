@@ -1,4 +1,4 @@
-// Command secrets_load is the load of bench/secrets, for aspen or Vault. bench/measuring/harness.py describes what it prints.
+// Command secrets_load is the load of bench/layers/secrets.py, for aspen or Vault. bench/measuring/harness.py describes what it prints.
 package main
 
 import (

@@ -17,7 +17,7 @@ from aspen._base import _defaults
 from aspen._base._handles import AsyncHandle
 from cluster import Cluster, InProcessCluster, ProcessCluster, aspen_binary
 
-# As in scripts/default_signals.py: a child would inherit a blocked or ignored signal, but not a handler.
+# As in scripts/running/default_signals.py: a child would inherit a blocked or ignored signal, but not a handler.
 signal.pthread_sigmask(signal.SIG_SETMASK, [])
 for number in signal.valid_signals() - {signal.SIGPIPE, signal.SIGXFSZ}:
     if signal.getsignal(number) == signal.SIG_IGN:

@@ -10,7 +10,7 @@ namespace {
 // A state is a list of entries: "d12" debits transfer 12, "c12" credits it, and "p7" was passed on.
 constexpr const char* kAccountKind = "account";
 constexpr const char* kPassingActor = "passing";
-constexpr size_t kAccounts = 4;
+constexpr size_t kLedgerAccounts = 4;
 constexpr size_t kReceiptBytes = 300;  // so that other callers' replies go to the archive
 constexpr DurationNs kLedgerRecoveryTime = 120 * kSecond;
 
@@ -88,7 +88,7 @@ void LedgerLoad::run_method(Visit& at, const Program& program, const daemon::Act
     if (at.random.chance(0.2)) {
       emit(set_timer, number, "", credit, "c" + number);
     } else {
-      emit(tell, kAccountKind, std::to_string(at.random.below(kAccounts)), credit, "c" + number);
+      emit(tell, kAccountKind, std::to_string(at.random.below(kLedgerAccounts)), credit, "c" + number);
     }
     emit(tell, kAccountKind, kPassingActor, "pass", "t" + number);
   } else if (work.method == "pass") {
@@ -135,7 +135,7 @@ rt::Task<Result<>> LedgerLoad::transfer(rt::Cx& cx, Visit at, size_t number) {
   const std::string entry = fmt::format("d{}", number);
   const daemon::ActorCallOptions options{.idempotency_key = number % 3 == 0 ? entry : ""};
   const Result<Bytes> reply = co_await accounts_at(at).call(
-      cx, kAccountKind, std::to_string(number % kAccounts), "transfer", entry, options);
+      cx, kAccountKind, std::to_string(number % kLedgerAccounts), "transfer", entry, options);
   if (at.dead()) co_return Result<>();
   if (reply && reply->size() != kReceiptBytes)
     world_.violate("transfers count once", fmt::format("transfer {} got another call's reply", number));

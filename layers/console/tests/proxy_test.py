@@ -12,7 +12,7 @@ ROOT = HERE.parents[2]
 
 class Proxy(unittest.TestCase):
     def test_the_page_works_behind_nginx(self) -> None:
-        subprocess.run(["scripts/unpack", "build/judges/nginx", "nginx"], cwd=ROOT, check=True)
+        subprocess.run(["scripts/installing/unpack", "build/judges/nginx", "nginx"], cwd=ROOT, check=True)
         cluster = self.enterContext(Cluster(1))
         cluster.ok("kv", "put", "greeting", "hello")
         named, unnamed = Console(cluster, "--allow-host=ops.test"), Console(cluster)

@@ -1,0 +1,1 @@
+"""Benchmarks of a cluster that is old, overloaded, damaged or upgraded."""

@@ -1,0 +1,1 @@
+"""Benchmarks of daemons, jobs, logs, coordination and the task runtime."""

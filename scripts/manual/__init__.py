@@ -1,0 +1,1 @@
+"""The checks of the manual's pages and examples."""

@@ -1,0 +1,1 @@
+"""Which tests run, and how their results are counted."""
