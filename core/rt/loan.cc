@@ -17,6 +17,7 @@ namespace aspen::rt {
 namespace {
 
 constexpr DurationNs kSavedPerWait = 80 * kMicrosecond;  // two wake-ups
+constexpr DurationNs kLostPerOtherWait = 2 * kSavedPerWait;
 constexpr DurationNs kBalanceMax = 10 * Loan::kAwayMax;
 constexpr uint32_t kSkipsMax = 4096;
 
@@ -65,6 +66,8 @@ void Loan::note_done() {
 
 void Loan::decline() {
   wanted_.store(false, std::memory_order_relaxed);
+  if (state_.load(std::memory_order_relaxed) == State::borrowed)
+    others_waits_.fetch_add(1, std::memory_order_relaxed);
   recall();
 }
 
@@ -118,6 +121,8 @@ bool Loan::borrow(const std::atomic<bool>& done, DurationNs longest, Spinner& sp
   balance_ = std::min(balance_ + kSavedPerWait - (executor.now() - left_at_), kBalanceMax);
   bool goes_on = false;
   stack_.call([&] { goes_on = loop_.run_until(done, std::min(longest, kBorrowMax), spinner); });
+  const uint32_t others = others_waits_.exchange(0, std::memory_order_relaxed);
+  if (!ASPEN_MUTANT("rt-loan-ignores-others")) balance_ -= kLostPerOtherWait * others;
   goes_on &= balance_ > -kAwayMax || ASPEN_MUTANT("rt-loan-ignores-absence");
   left_at_ = executor.now();
   if (goes_on && due_ > left_at_ + kAwayMax) {  // after a sleep

@@ -5,6 +5,8 @@
 // timer ahead. When it fires, the loan ends. So the loop is unattended for at most kAwayMax, and a loop with
 // much work, whose turns are longer, stays on its own thread. A loan also ends once the loop has been
 // unattended for longer than the saved wake-ups would have taken, and the next offer then comes later.
+// Waits of other threads count against it too: several callers keep the loop's own thread awake anyway, and
+// that thread works while they do.
 //
 // A borrower blocks signals and pthread_cancel, because a handler that exits would wait for this loop. It
 // therefore returns the loop after kBorrowMax. It runs the loop on a stack of the loan's, because its own may
@@ -67,6 +69,7 @@ class Loan {
   std::atomic<bool> asleep_ = false;
   std::atomic<bool> wanted_ = false;
   std::atomic<bool> is_forbidden_ = false;
+  std::atomic<uint32_t> others_waits_ = 0;  // that began while the loop was borrowed
   std::atomic<State> state_ = State::kept;
 
   // These belong to the thread that runs the loop.

@@ -91,6 +91,15 @@ TEST_F(LoanTest, ALoanEndsIfItsBorrowerIsMostlyAway) {
   }
 }
 
+TEST_F(LoanTest, ALoanEndsIfOthersWaitToo) {
+  for (int loans = 0; loans < 4; ++loans) {
+    borrow_for([&] {
+      for (int waits = 0; waits < 100; ++waits) loan_.decline();
+    });
+    EXPECT_FALSE(loan_.is_offered());
+  }
+}
+
 TEST_F(LoanTest, TheLoopUsesNoneOfABorrowersStack) {
   pthread_attr_t attributes;
   ASSERT_EQ(pthread_getattr_np(pthread_self(), &attributes), 0);

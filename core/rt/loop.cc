@@ -16,7 +16,6 @@ namespace aspen::rt {
 namespace {
 
 constexpr int kEventsMax = 64;
-constexpr int kLooksPerYield = 4;
 constexpr long kEpollPwait2 = 441;  // on every architecture; glibc has the function only from 2.35 on
 
 // Descriptors run out only when the process as a whole is misconfigured; nothing can be opened then.
@@ -144,9 +143,7 @@ bool Loop::spin_for_input(Spinner& spinner, DurationNs longest, const std::atomi
   // The first look is only at the door: without a spin, the wait that follows reports descriptors.
   auto has_input = [this, done, first = true]() mutable {
     if (posted_.load(std::memory_order_relaxed) != nullptr || (done != nullptr && done->load())) return true;
-    // A look costs a third of the yield between two of them.
-    for (int looks = std::exchange(first, false) ? 0 : kLooksPerYield; looks > 0 && due_.empty(); --looks)
-      poll(0);
+    if (!std::exchange(first, false)) poll(0);
     return !due_.empty();
   };
   return spinner.spin(has_input, longest);
