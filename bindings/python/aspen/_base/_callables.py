@@ -27,8 +27,11 @@ def is_async(function: object) -> bool:
     """Whether it is declared `async def`, also behind a partial or as an object's `__call__`."""
     while isinstance(function, partial):
         function = function.func
-    candidates = (function, type(function).__call__) if callable(function) else ()
-    return any(inspect.iscoroutinefunction(one) or inspect.isasyncgenfunction(one) for one in candidates)
+    return callable(function) and (_is_async_def(function) or _is_async_def(type(function).__call__))
+
+
+def _is_async_def(function: object) -> bool:
+    return inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function)
 
 
 def wraps_async(function: Callable[..., object]) -> bool:

@@ -141,7 +141,7 @@ class _Callable:
         return self._continue(aio.ClientCallDetails(*fields), request)
 
     def _new_call(self, timeout: float | None) -> tuple[Rpc, Call]:
-        rpc, running = Rpc(asyncio.get_running_loop(), timeout), self.channel._rpcs
+        rpc, running = Rpc(asyncio.get_running_loop(), timeout, self.method.has_streams), self.channel._rpcs
         running.add(rpc)
         rpc.add_callback(partial(running.discard, rpc))
         return rpc, CALLS[self.method.streams_request, self.method.streams_reply](rpc)

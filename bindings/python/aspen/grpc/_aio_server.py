@@ -27,6 +27,14 @@ from ._server import invoke
 from ._services import Services, behaviour_of, require_handler, service_of, to_grace
 
 
+class _NoParts(AsyncIterator[object]):
+    async def __anext__(self) -> NoReturn:
+        raise StopAsyncIteration
+
+
+_NO_PARTS = _NoParts()
+
+
 class Context(BaseContext, aio.ServicerContext[Any, Any]):
     def __init__(self, exchange: Exchange, parts: AsyncIterator[object]) -> None:
         super().__init__(exchange)
@@ -94,7 +102,8 @@ class _Requests(AsyncIterator[Any]):
 
 async def _invoke(exchange: Exchange, request: Any) -> Any:
     handler, is_streamed = exchange.handler, exchange.call._streams_request
-    context = Context(exchange, request if is_streamed else as_async(iter([request] * handler.request_streaming)))
+    parts = request if is_streamed else as_async(iter([request])) if handler.request_streaming else _NO_PARTS
+    context = Context(exchange, parts)
     if handler.request_streaming:
         argument = _Requests(context)
     elif is_streamed:

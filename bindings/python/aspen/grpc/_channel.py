@@ -131,7 +131,7 @@ class Channel(grpc.Channel):
         self._require_open()
         outer = parent.set(self._plain_calls)
         try:
-            if self._settings.routes.may_be_ambiguous(method.target):
+            if method.may_be_ambiguous:
                 self._settings.routes.require_one_program(method.target, self._node.services())
             data = method.encode(request, options)
             return method.from_bytes(self._node.call(method.target, data, **options))
@@ -147,7 +147,7 @@ class Channel(grpc.Channel):
         with self._lock:
             self._require_open()
             loop = self._loop = self._loop or self._start_loop()
-            rpc = Rpc(loop, timeout)
+            rpc = Rpc(loop, timeout, has_streams=True)  # a future is an iterator too
             self._rpcs.add(rpc)
             rpc.add_callback(lambda: self._rpcs.discard(rpc))  # which also keeps the channel, and so its loop
         call = Call(rpc, self._callbacks, self)
@@ -165,7 +165,7 @@ class Channel(grpc.Channel):
 
 
 def _ended(metadata: ReplyMetadata, status: Status, response: object = None) -> Call:
-    rpc = Rpc(None, None)
+    rpc = Rpc(None, None, has_streams=False)
     rpc.response = response
     conclude(rpc, metadata, status)
     return Call(rpc)

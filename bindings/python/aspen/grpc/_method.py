@@ -43,10 +43,14 @@ class Method:
     deserializer: Convert
     target: str = field(init=False)
     needs_serving: bool = field(init=False)
+    has_streams: bool = field(init=False)
+    may_be_ambiguous: bool = field(init=False)
 
     def __post_init__(self) -> None:
+        self.has_streams = self.streams_request or self.streams_reply
         self.target = self.settings.routes.resolve(self.path)
         self.needs_serving = self.settings.routes.needs_serving(self.path)
+        self.may_be_ambiguous = self.settings.routes.may_be_ambiguous(self.target)
 
     def options(
         self, timeout: float | None, metadata: Pairs | None, credentials: object, wait_for_ready: bool | None
@@ -88,7 +92,7 @@ class Method:
         metadata = options["metadata"] = ReplyMetadata()
         status = OK
         try:
-            if self.settings.routes.may_be_ambiguous(self.target):
+            if self.may_be_ambiguous:
                 self.settings.routes.require_one_program(self.target, await node.services())
             if self.streams_request:
                 await self._drive_upload(node, rpc, options)

@@ -83,13 +83,15 @@ class Rpc:
     error: Exception | None = None  # an interceptor's own
     _task: asyncio.Task[None] | None = None
 
-    def __init__(self, loop: asyncio.AbstractEventLoop | None, timeout: float | None) -> None:
+    def __init__(self, loop: asyncio.AbstractEventLoop | None, timeout: float | None, has_streams: bool) -> None:
         """Without a loop, it only records a call that has ended."""
         self.loop = loop
         self._deadline = None if timeout is None else time.monotonic() + timeout
         self._lock = threading.RLock()  # the collector may cancel the call on any thread
         self._callbacks: list[Callable[[], object]] = []
-        self.requests, self.replies = Pipe(), Pipe()
+        self._has_streams = has_streams
+        if has_streams:
+            self.requests, self.replies = Pipe(), Pipe()
         self.accepted, self.has_headers, self.ended = asyncio.Event(), asyncio.Event(), asyncio.Event()
 
     def time_remaining(self) -> float | None:
@@ -147,8 +149,9 @@ class Rpc:
         self._wake()
 
     def _wake(self) -> None:
-        self.requests.break_off()
-        self.replies.break_off()
+        if self._has_streams:
+            self.requests.break_off()
+            self.replies.break_off()
         for event in self.accepted, self.has_headers, self.ended:
             event.set()
         while self._callbacks:
