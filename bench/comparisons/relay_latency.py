@@ -11,7 +11,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from measuring.harness import QUICK_SECONDS, SECONDS, Result, Trial, measure_row, summary
+from measuring.harness import QUICK_SECONDS, SECONDS, Result, Row, Trial, measure_row, summary
 
 
 def calls(command: str, relayed: bool, trial: Trial) -> Result:
@@ -35,5 +35,6 @@ def calls(command: str, relayed: bool, trial: Trial) -> Result:
 def measure(command: str, quick: bool) -> tuple[float, float]:
     """The median latency of a direct and of a relayed call, in microseconds."""
     systems = {"direct": partial(calls, command, False), "relayed": partial(calls, command, True)}
-    results = measure_row("one call at a time", systems, QUICK_SECONDS if quick else SECONDS, 1 if quick else 3)
+    row = Row("one call at a time", systems)
+    results = measure_row(row, systems, QUICK_SECONDS if quick else SECONDS, 1 if quick else 3)
     return summary(results["direct"]).p50_us, summary(results["relayed"]).p50_us

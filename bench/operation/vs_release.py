@@ -20,6 +20,7 @@ from measuring.report import ROOT
 
 COMMIT, RELEASE = "8ee8c50", "0.4"
 WORSE_MAX = 0.05
+ROUNDS_MAX = 31  # two rounds of one build can differ by more than that
 RATES = "100", "1,000", "10,000"
 CALLS = (
     *(f"RPC, {work}, C" for work in ("32 B, 128 in flight", "32 B, 1 in flight")),
@@ -99,8 +100,8 @@ def row_of(title: str, measured: partial[Result]) -> Row:
         side: Installed(partial(install, side), partial(measured, side)) for side in ("aspen", RELEASE)
     }
     if "a second" in title:
-        return Row(title, sides, [Goal(RELEASE, at_most=1 + WORSE_MAX, figure="cpu_us_per_op")])
-    return Row(title, sides, [Goal(RELEASE, at_least=1 - WORSE_MAX)])
+        return Row(title, sides, [Goal(RELEASE, at_most=1 + WORSE_MAX, figure="cpu_us_per_op")], rounds_max=ROUNDS_MAX)
+    return Row(title, sides, [Goal(RELEASE, at_least=1 - WORSE_MAX)], rounds_max=ROUNDS_MAX)
 
 
 def rows() -> Iterator[Row]:
