@@ -16,7 +16,7 @@ aspen_hot(core/modules/daemon history inbox instance_events links outbox process
 aspen_hot(core/modules/daemon/actors activation activation_commit actor_archive actor_caller actor_host actor_row
   actor_storage actors)
 aspen_hot(core/modules/eventlog links machine pages protocol replica_requests state storage writer)
-aspen_hot(core/modules/jobs/board board protocol rows rules runs workers)
+aspen_hot(core/modules/jobs/board board flow_table lifecycle protocol rows rules runs submissions tables workers)
 aspen_hot(core/modules/jobs/runs open_commands ordered_run run run_log turn_order turns)
 aspen_hot(core/modules/mesh catalog peer_index predicate term)
 aspen_hot(core/modules/queue backlog pipeline protocol rows rules)

@@ -1,45 +1,43 @@
-// Requests to a workflow, and their answers. None exists before cluster version 7.
-//
-// A request is a signal with a mark beside its mail, so a worker of an earlier release takes it for a signal.
-// The answer replaces that mark. Later answers erase it, once it is old or the job needs the space.
+#include "core/modules/jobs/board/answers.h"
+
 #include "core/base/mutant.h"
 #include "core/modules/jobs/board/board.h"
 
 namespace aspen::coord::board {
 
-Result<Outcome> Board::run(const Ask& ask) {
-  ASPEN_TRY(Outcome sent, run(ask.signal));
+Result<Outcome> Answers::run(const Ask& ask) {
+  ASPEN_TRY(Outcome sent, board_.workflows.run(ask.signal));
   if (sent.refusal) return sent;
-  ASPEN_TRY(JobRow job, require(ask.signal.id));
-  ASPEN_TRY(const FlowRow flow, read_flow(job));
+  ASPEN_TRY(JobRow job, tables_.require(ask.signal.id));
+  ASPEN_TRY(const FlowRow flow, board_.flows.read_flow(job));
   job.extra_bytes += kExtraRowBytes;
-  ASPEN_CHECK(object_.put(key(Table::flow, request_key(job.id, flow.last_mail)), {}));
-  ASPEN_CHECK(store(job));
+  ASPEN_CHECK(object_.put(tables_.key(Table::flow, request_key(job.id, flow.last_mail)), {}));
+  ASPEN_CHECK(tables_.store(job));
   return Outcome{.first_id = flow.last_mail};
 }
 
-Result<> Board::apply(JobRow& job, const Answer& /*answer*/, Entry& entry) {
+Result<> Answers::apply(JobRow& job, const Answer& /*answer*/, Entry& entry) {
   const Bytes answer =
       codec::encode(Mail{.time = object_.now(),
                          .value = std::exchange(entry.value, {}),
                          .error = std::string(cut_text(std::exchange(entry.text, {}), kTextBytesMax))});
   // The entry has the low bits of the number, and fewer mails than those can count are ever pending.
-  ASPEN_TRY(const FlowRow flow, read_flow(job));
+  ASPEN_TRY(const FlowRow flow, board_.flows.read_flow(job));
   const uint64_t number = flow.last_mail - static_cast<uint32_t>(flow.last_mail - entry.turn);
-  const Bytes mark = key(Table::flow, request_key(job.id, number));
+  const Bytes mark = tables_.key(Table::flow, request_key(job.id, number));
   ASPEN_TRY(const std::optional<Bytes> pending, object_.get(mark));
   if (!pending) return {};
   ASPEN_CHECK(erase_old_answers(job));
   ASPEN_CHECK(object_.erase(mark));
-  const Bytes row = key(Table::flow, answer_prefix(job.id) + sortable(number));
+  const Bytes row = tables_.key(Table::flow, answer_prefix(job.id) + sortable(number));
   job.extra_bytes += answer.size();
   object_.signal(mark);
   return object_.put(row, answer);
 }
 
 // Two for each new one, so that they can become fewer.
-Result<> Board::erase_old_answers(JobRow& job) {
-  const Bytes prefix = key(Table::flow, answer_prefix(job.id));
+Result<> Answers::erase_old_answers(JobRow& job) {
+  const Bytes prefix = tables_.key(Table::flow, answer_prefix(job.id));
   ASPEN_TRY(const auto oldest, object_.scan(prefix, prefix_end(prefix), 2));
   for (const kv::KeyRecord& row : oldest) {
     ASPEN_TRY(const Mail answer, codec::decode<Mail>(row.record.value, "answer"));

@@ -1,8 +1,13 @@
-// The space that a kind's finished jobs may take.
+// How long finished jobs are kept: for their retention, or less if the store's objects are short of space.
+//
+// A kind keeps at most twice what is still free of three quarters of the capacity. So one kind gets half of
+// the capacity, several share it, and a quarter is left for work that has not finished.
+//
+// A failed job is kept for longer: its retention begins later. It also yields its space last.
 #pragma once
 
-#include "core/module/steps/object.h"
-#include "core/modules/jobs/board/rows.h"
+#include "core/modules/jobs/board/details.h"
+#include "core/modules/jobs/board/flow_table.h"
 
 namespace aspen::coord::board {
 
@@ -21,5 +26,48 @@ struct BareIds {
 };
 
 BareIds bare_ids(const State& state, size_t id_bytes = 36);
+
+class Retention {
+ public:
+  Retention(Tables& tables, Details& details, FlowTable& flows)
+      : tables_(tables), details_(details), flows_(flows) {}
+
+  Result<> check_id_space(const std::string& id, const std::optional<Object::Space>& space) const;
+  // The job that has the deduplication id, or 0.
+  Result<uint64_t> find_duplicate(const std::string& dedup_id);
+  Result<> start_keeping(JobRow& job);
+  // The key in Table::expiry of an ended job; none while its dependents are being notified.
+  Result<std::optional<Bytes>> find_expiry(const JobRow& job);
+  // Until `reader` has ended, a lack of space does not delete the job.
+  Result<> keep_for(const JobRow& job, const JobRef& reader);
+  // Takes an ended job out of the retained ones.
+  Result<> stop_keeping(const JobRow& job, const Bytes& expiry);
+  // A job with many steps takes several calls. With `early`, its deduplication id stays until `expiry`.
+  Result<> purge(const Bytes& expiry, bool early = false);
+  Result<bool> is_overfull();
+  // When the first job's retention ends, or kNever.
+  WallNs first_expiry() const;
+  Result<> purge_due();
+  Result<Outcome> run(const Purge& request);
+
+ private:
+  Result<Bytes> age_key(const JobRow& job);
+  // Forgets one of the job's readers, and returns false if it had none. With `early`, one that has not ended
+  // stays, and the job's deletion is put off.
+  Result<bool> settle_reader(const JobRow& job, bool early);
+  // Moves the job's place among those that a lack of space deletes.
+  Result<> move_age(const JobRow& job, WallNs time);
+  Result<> purge_remains(const Bytes& expiry);
+  // False if what expires next is a whole job, or finished later.
+  Result<bool> purge_first_remains(WallNs finished_by);
+  Result<> purge_oldest();
+
+  Tables& tables_;
+  Details& details_;
+  FlowTable& flows_;
+  Object& object_ = tables_.object;
+  State& state_ = tables_.state;
+  size_t purged_bytes_ = 0;  // which this entry copies into the history
+};
 
 }  // namespace aspen::coord::board

@@ -6,11 +6,11 @@
 namespace aspen::coord::board {
 namespace {
 
-class Retention : public testing::Test {
+class RetentionTest : public testing::Test {
  protected:
   static constexpr uint64_t kCapacity = 1U << 20;
 
-  Retention() { cluster.objects_bytes_max = kCapacity; }
+  RetentionTest() { cluster.objects_bytes_max = kCapacity; }
   Outcome run(Operation operation, const std::string& kind = "k") {
     const StepReply reply = cluster.run(make_step(kind, Batch{{std::move(operation)}})).value();
     cluster.advance(kMillisecond);
@@ -36,7 +36,7 @@ class Retention : public testing::Test {
   TestMachine cluster;
 };
 
-TEST_F(Retention, TheResultsThatEndedFirstGoFirst) {
+TEST_F(RetentionTest, TheResultsThatEndedFirstGoFirst) {
   const uint64_t slow = submit(100 * kSecond);
   std::vector<uint64_t> ended;
   for (int i = 0; i < 200; ++i) {
@@ -49,7 +49,7 @@ TEST_F(Retention, TheResultsThatEndedFirstGoFirst) {
   EXPECT_EQ(rows(row_key("k", Table::cut)), 1U);
 }
 
-TEST_F(Retention, ADedupIdOutlivesItsResultUntilItsRetentionEnds) {
+TEST_F(RetentionTest, ADedupIdOutlivesItsResultUntilItsRetentionEnds) {
   const uint64_t first = finish(100 * kSecond, "order");
   while (has(first)) finish(10 * kSecond);
   cluster.advance(90 * kSecond);
@@ -59,7 +59,7 @@ TEST_F(Retention, ADedupIdOutlivesItsResultUntilItsRetentionEnds) {
   EXPECT_GT(submit(kSecond, "order"), first);
 }
 
-TEST_F(Retention, DedupIdsLeaveSpaceForResultsAndOtherKindsUntilAPurge) {
+TEST_F(RetentionTest, DedupIdsLeaveSpaceForResultsAndOtherKindsUntilAPurge) {
   for (const size_t length : {1, 200}) {
     const auto id = [length](int number) { return std::string(length, 'i') + std::to_string(number); };
     const uint64_t first = finish(1000 * kSecond, id(0));
@@ -75,7 +75,7 @@ TEST_F(Retention, DedupIdsLeaveSpaceForResultsAndOtherKindsUntilAPurge) {
   }
 }
 
-TEST_F(Retention, AResultStaysUntilItsDependentsHaveEnded) {
+TEST_F(RetentionTest, AResultStaysUntilItsDependentsHaveEnded) {
   Step open = make_step("k", Open{});
   open.claim = {cluster.grant(), 1};
   ASSERT_TRUE(cluster.run(open));
@@ -98,13 +98,13 @@ TEST_F(Retention, AResultStaysUntilItsDependentsHaveEnded) {
   EXPECT_EQ(rows(row_key("k", Table::job).substr(0, 3)), 0U) << "nothing is left";
 }
 
-TEST_F(Retention, KindsShareTheSpaceAndLeaveSomeForNewWork) {
+TEST_F(RetentionTest, KindsShareTheSpaceAndLeaveSomeForNewWork) {
   for (int i = 0; i < 400; ++i) finish(1000 * kSecond, {}, std::to_string(i < 100 ? 0 : i % 4));
   for (const char* kind : {"0", "1", "2", "3"}) EXPECT_NEAR(rows(row_key(kind, Table::job)), 16, 3);
   for (int i = 0; i < 25; ++i) EXPECT_NE(submit(kSecond), 0U);
 }
 
-TEST_F(Retention, JobsOfAnEarlierVersionGoBeforeNewOnes) {
+TEST_F(RetentionTest, JobsOfAnEarlierVersionGoBeforeNewOnes) {
   cluster = TestMachine(kv::kClusterVersionTeams);
   cluster.objects_bytes_max = kCapacity;
   for (int i = 0; i < 80; ++i) finish(1000 * kSecond);

@@ -2,7 +2,6 @@
 
 #include "core/base/mutant.h"
 #include "core/modules/jobs/board/board.h"
-#include "core/modules/jobs/board/retention.h"
 
 namespace aspen::coord::board {
 namespace {
@@ -10,10 +9,10 @@ namespace {
 Result<Reply> run_batch(Object& object, Board& board, const Batch& batch) {
   Reply reply;
   Weight weight;
-  if (batch.author) board.set_author(*batch.author);
+  if (batch.author) board.authors.set(*batch.author);
   for (const Operation& operation : batch.operations) {
     if (!weight.add(operation)) return fail(Code::LIMIT_EXCEEDED, "the batch of job operations is too large");
-    ASPEN_TRY(Outcome outcome, std::visit([&board](const auto& one) { return board.run(one); }, operation));
+    ASPEN_TRY(Outcome outcome, board.run(operation));
     if (batch.atomic && outcome.refusal) return std::unexpected(*outcome.refusal);
     reply.details.detach(outcome.deliveries);
     reply.outcomes.push_back(std::move(outcome));
@@ -37,12 +36,12 @@ Result<Bytes> apply_request(Object& object, const Step& step) {
   if (const auto* batch = std::get_if<Batch>(&request)) {
     ASPEN_TRY(reply, run_batch(object, board, *batch));
   } else if (const auto* until = std::get_if<OwnUntil>(&request)) {
-    ASPEN_TRY(reply.outcomes.emplace_back(), board.own(step.claim, *until));
+    ASPEN_TRY(reply.outcomes.emplace_back(), board.owners.own(step.claim, *until));
   } else if (!std::holds_alternative<Open>(request)) {
-    ASPEN_TRY(reply.outcomes.emplace_back(), board.own(step.claim, std::get_if<OwnInScope>(&request)));
+    ASPEN_TRY(reply.outcomes.emplace_back(), board.owners.own(step.claim, std::get_if<OwnInScope>(&request)));
     return codec::encode(reply);
   } else {
-    ASPEN_CHECK(board.open(step.claim, std::get<Open>(request)));
+    ASPEN_CHECK(board.workers.open(step.claim, std::get<Open>(request)));
   }
   ASPEN_CHECK(board.save());
   return codec::encode(reply);
@@ -51,8 +50,8 @@ Result<Bytes> apply_request(Object& object, const Step& step) {
 Result<> on_abandoned(Object& object, const Claim& claim) {
   Board board(object);
   ASPEN_CHECK(board.load());
-  ASPEN_TRY(const bool owned, board.disown(claim));
-  if (!owned) ASPEN_CHECK(board.abandon(claim));
+  ASPEN_TRY(const bool owned, board.owners.disown(claim));
+  if (!owned) ASPEN_CHECK(board.workers.abandon(claim));
   ASPEN_CHECK(board.maintain());
   return board.save();
 }

@@ -18,7 +18,7 @@ inline constexpr size_t kChangesMax = 1000;  // of one Advance
 
 enum class EntryKind : uint8_t {
   // Commands, with the numbers of jobs::CommandKind. `text` is a digest of what is sent. A step's value is a
-  // digest of its arguments. A sleep or a deadline with a status is loose: a replay may sleep without it.
+  // digest of its arguments. A sleep or a deadline with a status is optional: a replay may sleep without it.
   step = 1,
   sleep = 2,
   deadline = 3,
