@@ -6,9 +6,9 @@
 
 #include "core/base/defaults.h"
 #include "core/base/loss.h"
+#include "core/modules/channel/group_backlog.h"
 #include "core/modules/channel/ledger.h"
 #include "core/modules/channel/pattern_trie.h"
-#include "core/modules/channel/vacancies.h"
 
 namespace aspen::channel {
 
@@ -43,7 +43,7 @@ struct Feed {
   std::list<Entry> unhandled = {};  // received by the node, not acknowledged by the program
   size_t unhandled_bytes = 0;
   bool has_rivals = false;  // other members, when it was last chosen
-  uint64_t told = 0;        // the last position of which the node may know
+  uint64_t exposed = 0;     // the last position of which the node may know
   uint64_t reported = 0;    // the last one that a flush has reported as lost
   uint64_t given_up = 0;    // the last one that the member has reported as failed
 
@@ -62,23 +62,15 @@ struct Feed {
   }
 };
 
-// A message of a reliable queue group whose member has gone.
-struct Orphan {
-  std::string group;
-  SharedPayload payload;
-  bool flushed = false;  // a member received it, or a flush has reported that none did
-  TimeNs since = kNever;
-};
-
 struct Feeds {
   PatternTrie<Feed*> routes;
-  std::list<Orphan> orphans;
-  Vacancies vacancies;
+  VacantGroups vacant_groups;
+  GroupBacklog backlog;
   Defaults release;
-  bool skips_silent = false;    // the rule `silent_subscribers`
-  bool keeps_vacancies = true;  // the rule `vacant_groups`
-  bool alone = false;           // the publisher reaches no member, so that all others look failed
-  bool changed = false;         // since Router::rebalance
+  bool skips_silent = false;        // the rule `silent_subscribers`
+  bool keeps_vacant_groups = true;  // the rule `vacant_groups`
+  bool alone = false;               // the publisher reaches no member, so that all others look failed
+  bool changed = false;             // since Router::rebalance
   // A reliable message was given up. The next flush fails with this.
   std::optional<Error> loss;
   // The same for a flush that waits for acknowledgements.

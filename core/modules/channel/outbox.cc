@@ -38,7 +38,7 @@ class BatchBuilder {
 
   void add_next_unsent(Feed& feed) {
     const Feed::Entry& entry = feed.queue[feed.sent++];
-    feed.told = std::max(feed.told, entry.position);
+    feed.exposed = std::max(feed.exposed, entry.position);
     if (!ends_with(*entry.payload)) {
       ++messages_;
       bytes_ += entry.payload->channel.size() + entry.payload->data.size() + kDeliveryFramingBytes;
@@ -116,7 +116,7 @@ Outbox::LossyFrame next_lossy_frame(Feed& feed, size_t datagram_bytes) {
 }  // namespace
 
 void Outbox::add(const std::string& pattern, const Terms& terms, uint64_t start) {
-  if (terms.redelivers()) all_.vacancies.on_joined(terms.group);
+  if (terms.redelivers()) all_.backlog.on_joined(terms.group);
   if (feeds_.contains(terms.subscription) || !check_pattern(pattern) || !allows(pattern)) return;
   Feed feed{.outbox = *this,
             .pattern = pattern,
@@ -133,9 +133,9 @@ void Outbox::add(const std::string& pattern, const Terms& terms, uint64_t start)
 
 void Outbox::unroute(Feed& feed) {
   all_.routes.erase(feed.pattern, &feed);
-  if (feed.terms.redelivers() && !expired_ && all_.keeps_vacancies &&
+  if (feed.terms.redelivers() && !expired() && all_.keeps_vacant_groups &&
       !ASPEN_MUTANT("channel-closed-group-is-forgotten"))
-    all_.vacancies.on_left(feed.terms.group, feed.pattern);
+    all_.vacant_groups.on_left(feed.terms.group, feed.pattern);
 }
 
 void Outbox::withdraw(uint64_t subscription, TimeNs now) {
@@ -148,7 +148,7 @@ void Outbox::withdraw(uint64_t subscription, TimeNs now) {
 }
 
 void Outbox::leave(TimeNs now) {
-  left_ = true;
+  if (live()) presence_ = Presence::left;
   for (auto it = feeds_.begin(); it != feeds_.end();) withdraw((it++)->first, now);
 }
 
@@ -169,7 +169,7 @@ void Outbox::release(uint64_t subscription) {
   Feed& feed = feeds_.at(subscription);
   const auto orphan = [&](SharedPayload payload, bool flushed) {
     if (payload->claim != nullptr) payload->claim->feed = nullptr;
-    if (!is_recalled(*payload)) all_.orphans.push_back({feed.terms.group, std::move(payload), flushed});
+    if (!is_recalled(*payload)) all_.backlog.add_orphan(feed.terms.group, std::move(payload), flushed);
   };
   for (Feed::Entry& entry : std::exchange(feed.unhandled, {})) {
     if (!ASPEN_MUTANT("channel-group-forgets-unhandled")) orphan(std::move(entry.payload), true);
@@ -179,12 +179,12 @@ void Outbox::release(uint64_t subscription) {
   feed.acknowledged = feed.position;
 }
 
-std::deque<SharedPayload> Outbox::take_untold(uint64_t subscription,
+std::deque<SharedPayload> Outbox::take_unsent(uint64_t subscription,
                                               const std::function<bool(const Payload&)>& wanted) {
   Feed& feed = feeds_.at(subscription);
   std::deque<SharedPayload> taken;
   // A snapshot is for this member alone.
-  while (!feed.queue.empty() && feed.queue.back().position > feed.told &&
+  while (!feed.queue.empty() && feed.queue.back().position > feed.exposed &&
          feed.queue.back().kind != MessageKind::snapshot && wanted(*feed.queue.back().payload)) {
     ASPEN_TEST_ASSERT(feed.sent < feed.queue.size());  // or two members would get the message
     taken.push_front(erase(feed, feed.queue.size() - 1, Outcome::pending).payload);
@@ -194,15 +194,16 @@ std::deque<SharedPayload> Outbox::take_untold(uint64_t subscription,
   return taken;
 }
 
-uint64_t Outbox::tell_tail(uint64_t subscription) {
+uint64_t Outbox::expose_tail(uint64_t subscription) {
   const auto found = feeds_.find(subscription);
   if (found == feeds_.end() || found->second.queue.empty()) return 0;
-  return found->second.told = found->second.queue.back().position;
+  return found->second.exposed = found->second.queue.back().position;
 }
 
 void Outbox::note_group_losses(uint64_t sequence) {
   for (auto& [subscription, feed] : feeds_) {
-    if (!feed.has_rivals || feed.reliable || feed.lossy() || left_ || all_.skips_silent) continue;
+    if (!feed.has_rivals || feed.reliable || feed.lossy() || presence_ == Presence::left || all_.skips_silent)
+      continue;
     const auto lost = std::ranges::count_if(feed.queue, [&](const Feed::Entry& entry) {
       return entry.position > feed.reported && entry.payload->sequence <= sequence;
     });
@@ -227,15 +228,30 @@ bool Outbox::has_rivals() const {
   return std::ranges::any_of(unsent_, [](const auto& one) { return one.second->has_rivals; });
 }
 
-bool Outbox::lacks(uint64_t sequence) const {
+Outbox::Shortfall Outbox::shortfall(uint64_t sequence, TimeNs now) const {
   const auto due = [sequence](const Feed::Entry& entry) { return entry.payload->sequence <= sequence; };
-  return bytes_ > 0 && std::ranges::any_of(feeds_, [&](const auto& one) {
-           return !one.second.terms.keeper && std::ranges::any_of(one.second.queue, due);
-         });
+  const auto lacks = [&](const auto& one) {
+    return !one.second.terms.keeper && std::ranges::any_of(one.second.queue, due);
+  };
+  if (bytes_ == 0 || !seems_alive() || std::ranges::none_of(feeds_, lacks)) return Shortfall::none;
+  const bool is_silent = liveness_ != net::Liveness::answering && unresponsive(now - kUnreachedTime);
+  return is_silent ? Shortfall::unreachable : Shortfall::in_transit;
+}
+
+void Outbox::report_undelivered() const {
+  for (const auto& [subscription, feed] : feeds_) {
+    const bool awaited = cut_off() || (presence_ <= Presence::suspect && !feed.terms.keeper);
+    const auto count =
+        std::ranges::count_if(feed.queue, [](const Feed::Entry& one) { return !is_recalled(*one.payload); });
+    if (count == 0 || !awaited) continue;
+    report_loss(
+        "closing with {} messages unacknowledged by the subscription to {:?} on node {}; they may be lost",
+        count, feed.pattern, node_.short_string());
+  }
 }
 
 bool Outbox::is_awaited(const Feed& feed, TimeNs now) const {
-  return !expired_ && (feed.reliable || !feed.terms.group.empty() || (live() && !unresponsive(now)));
+  return !expired() && (feed.reliable || !feed.terms.group.empty() || (live() && !unresponsive(now)));
 }
 
 void Outbox::keep_only(const std::set<uint64_t>& subscriptions) {
@@ -245,15 +261,16 @@ void Outbox::keep_only(const std::set<uint64_t>& subscriptions) {
   }
 }
 
-void Outbox::set_live(bool live, TimeNs now) {
-  if (live == this->live()) return;
-  failed_at_ = live ? kNever : now;
-  expired_ = false;
-  if (live) note_progress(now);
+void Outbox::follow(const mesh::Peer& peer, TimeNs since) {
+  if (presence_ == Presence::left || (!live() && !peer.live())) return;
+  if (!live()) note_progress(since);
+  failed_at_ = peer.live() ? kNever : since;
+  const bool is_suspect = peer.state == mesh::State::suspect;
+  presence_ = !peer.live() ? Presence::failed : is_suspect ? Presence::suspect : Presence::alive;
 }
 
 void Outbox::note_loss(const Feed& feed, const char* why) {
-  if (!feed.reliable || expired_) return;
+  if (!feed.reliable || expired()) return;
   Feeds::lose(all_.loss, fmt::format("the reliable subscription to {} on node {} lost messages: {}",
                                      quoted(feed.pattern, module::kNameBytesMax), node_.short_string(), why));
 }
@@ -272,7 +289,7 @@ bool Outbox::allows(std::string_view name) const {
 bool Outbox::blocks(Feed& feed, Overflow overflow, TimeNs now) {
   if (!feed.full() || sheds(overflow)) return false;
   if (overflow == Overflow::block && !ASPEN_MUTANT("channel-reliable-freezes"))
-    return live() || (feed.reliable && !expired_);
+    return live() || (feed.reliable && !expired());
   if (feed.frozen) return false;
   feed.blocked_since = std::min(feed.blocked_since, now);
   // While messages are in transit, the delay is the network's and not the reader's.
@@ -298,7 +315,7 @@ void Outbox::append(Feed& feed, Feed::Entry entry, TimeNs now) {
 void Outbox::push(Feed& feed, std::span<const SharedPayload> payloads, Overflow overflow, TimeNs now) {
   const bool overrun = feed.full() && !blocks(feed, overflow, now);
   for (const SharedPayload& payload : payloads) append(feed, {.payload = payload, .overrun = overrun}, now);
-  if (!overrun && !expired_) return;
+  if (!overrun && !expired()) return;
   const uint64_t dropped = feed.dropped_total;
   trim(feed, sheds(overflow) ? kWindowBytes : feed.terms.window, overflow >= Overflow::drop_newest);
   if (feed.dropped_total == dropped || sheds(overflow) || feed.terms.keeper) return;
@@ -314,14 +331,14 @@ bool Outbox::expire(TimeNs now) {
     const auto [subscription, since] = *it++;
     if (now - since >= kCloseTime) remove(subscription);
   }
-  if (!live() && !expired_ && now - failed_at_ >= kFailedWindowTime) {
+  if (presence_ == Presence::failed && now - failed_at_ >= kFailedWindowTime) {
     for (auto& [subscription, feed] : feeds_) {
       if (!feed.queue.empty() || !feed.unhandled.empty()) note_loss(feed, "the node failed a minute ago");
       all_.dropped += std::exchange(feed.unhandled, {}).size();
       feed.unhandled_bytes = 0;
       trim(feed, 0, false);
     }
-    expired_ = true;
+    presence_ = Presence::expired;
   }
   return !live() || !withdrawn_.empty();
 }
@@ -330,7 +347,7 @@ void Outbox::trim(Feed& feed, size_t bytes_kept, bool newest) {
   const uint64_t dropped = feed.dropped_total;
   while (feed.queue.size() > 1) {
     const size_t index = newest ? feed.queue.size() - 2 : 0;
-    if (!expired_ && feed.bytes - feed.queue[index].payload->cost() < bytes_kept) break;
+    if (!expired() && feed.bytes - feed.queue[index].payload->cost() < bytes_kept) break;
     if (Claim* claim = feed.queue[index].payload->claim) claim->write_off();
     erase(feed, index, index < feed.sent ? Outcome::unconfirmed : Outcome::queue_full);
     ++feed.dropped_total;
@@ -400,7 +417,7 @@ void Outbox::attach(const crypto::Membership& membership, uint32_t version) {
 
 void Outbox::detach() {
   attached_ = false;
-  all_.changed |= left_;
+  all_.changed |= presence_ == Presence::left;
 }
 
 Bytes Outbox::take_frame() {
@@ -505,7 +522,7 @@ void Outbox::apply(Feed& feed, const Receipt& receipt) {
 
 // Redelivered and replayed messages are older than those before them, so the whole queue counts.
 bool Outbox::holds(uint64_t sequence, bool handled, TimeNs now) const {
-  if (expired_ || (bytes_ == 0 && !handled)) return false;
+  if (expired() || (bytes_ == 0 && !handled)) return false;
   const bool silent = !live() || unresponsive(now);
   auto due = [=](const Feed::Entry& entry) {
     return entry.payload->sequence <= sequence && !(silent && is_recalled(*entry.payload));

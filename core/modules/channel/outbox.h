@@ -16,8 +16,20 @@
 
 namespace aspen::channel {
 
+// What the mesh says about a subscribing node. Only the first three are live.
+enum class Presence : uint8_t {
+  alive,
+  suspect,
+  left,     // in an orderly way; its last receipts may still arrive
+  failed,   // its messages are kept
+  expired,  // it failed kFailedWindowTime ago
+};
+
 class Outbox {
  public:
+  // Why a node that seems to be running lacks a message.
+  enum class Shortfall : uint8_t { none, in_transit, unreachable };
+
   struct LossyFrame {
     Bytes batch;
     bool datagram = false;  // otherwise it goes on the stream
@@ -42,10 +54,10 @@ class Outbox {
   // The node has left the mesh. That news can overtake its last receipts, so every feed is withdrawn.
   void leave(TimeNs now);
   // The node has left, and no receipt is needed or can still arrive.
-  bool departed() const { return left_ && (feeds_.empty() || !attached_ || !live()); }
+  bool is_finished() const { return presence_ == Presence::left && (feeds_.empty() || !attached_); }
   void keep_only(const std::set<uint64_t>& subscriptions);
-  void set_live(bool live, TimeNs now);
-  void set_suspect(bool suspect) { suspect_ = suspect; }
+  // Takes over the state of a peer that has not left, which it has had since `since`.
+  void follow(const mesh::Peer& peer, TimeNs since);
   // Of the way to the node.
   void set_liveness(net::Liveness liveness);
   // Notes the loss of the reliable messages that the node lacks, unless another group member can take them.
@@ -53,10 +65,10 @@ class Outbox {
   // Makes orphans of a feed's messages.
   void release(uint64_t subscription);
   // Takes back the last messages, if `wanted`, of which the node cannot know, oldest first.
-  std::deque<SharedPayload> take_untold(uint64_t subscription,
+  std::deque<SharedPayload> take_unsent(uint64_t subscription,
                                         const std::function<bool(const Payload&)>& wanted);
   // The position of a feed's last message, which is then not taken back; 0 if it has none.
-  uint64_t tell_tail(uint64_t subscription);
+  uint64_t expose_tail(uint64_t subscription);
   // Once for each message of a best-effort group that is stuck here while other members could have had it.
   void note_group_losses(uint64_t sequence);
 
@@ -86,19 +98,12 @@ class Outbox {
   // Whether a flush has to wait for a message up to `sequence`; with `handled`, also for a group member's
   // acknowledgement. Only reliable feeds wait for an unresponsive node.
   bool holds(uint64_t sequence, bool handled, TimeNs now) const;
-  // Whether a program's subscription has not received a message up to `sequence`.
-  bool lacks(uint64_t sequence) const;
+  // For the messages up to `sequence` of a program's subscriptions.
+  Shortfall shortfall(uint64_t sequence, TimeNs now) const;
+  // Tells the program what is lost because this node closes.
+  void report_undelivered() const;
   // Whether a daemon keeps the outputs that the feed lacks.
   bool is_awaited(const Feed& feed, TimeNs now) const;
-  // As far as this node can tell.
-  bool seems_alive() const {
-    return !left_ && !expired_ && ((live() && !suspect_) || (all_.alone && !refused_));
-  }
-  // The fault may be on this side.
-  bool cut_off() const { return all_.alone && !refused_ && !left_; }
-  bool out_of_reach(TimeNs now) const {
-    return seems_alive() && liveness_ != net::Liveness::answering && unresponsive(now - kUnreachedTime);
-  }
   // Its host has said that its port is closed.
   void note_refusal() { refused_ = true; }
   net::Liveness liveness() const { return liveness_; }
@@ -114,15 +119,18 @@ class Outbox {
   const std::set<std::string>& tags() const { return tags_; }
   const mesh::Capabilities& capabilities() const { return capabilities_; }
   void set_capabilities(const mesh::Capabilities& capabilities) { capabilities_ = capabilities; }
-  bool live() const { return failed_at_ == kNever; }
+  Presence presence() const { return presence_; }
+  bool live() const { return presence_ < Presence::failed; }
   TimeNs failed_at() const { return failed_at_; }
-  bool expired() const { return expired_; }
-  bool left() const { return left_; }
   bool was_attached() const { return was_attached_; }
   size_t bytes() const { return bytes_; }
   const std::map<uint64_t, Feed>& feeds() const { return feeds_; }
 
  private:
+  bool expired() const { return presence_ == Presence::expired; }
+  // This node reaches no member, so the fault may be on this side.
+  bool cut_off() const { return all_.alone && !refused_ && presence_ != Presence::left; }
+  bool seems_alive() const { return presence_ == Presence::alive || (cut_off() && !expired()); }
   void unroute(Feed& feed);
   bool allows(std::string_view name) const;
   void remove(uint64_t subscription);
@@ -147,12 +155,10 @@ class Outbox {
   std::map<uint64_t, TimeNs> withdrawn_;
   size_t bytes_ = 0;
   TimeNs answer_due_ = 0;
+  Presence presence_ = Presence::alive;
   TimeNs failed_at_ = kNever;
-  bool expired_ = false;  // it failed kFailedWindowTime ago
   bool was_attached_ = false;
   bool attached_ = false;
-  bool left_ = false;
-  bool suspect_ = false;
   bool refused_ = false;
   net::Liveness liveness_ = net::Liveness::answering;
 };

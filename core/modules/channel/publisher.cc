@@ -329,7 +329,7 @@ void Publisher::serve_waiting() {
 
 Tail Publisher::tail(const NodeId& node, uint64_t subscription) {
   Outbox* outbox = router_.find(node);
-  return {outbox != nullptr ? outbox->tell_tail(subscription) : 0};
+  return {outbox != nullptr ? outbox->expose_tail(subscription) : 0};
 }
 
 void Publisher::on_change(const mesh::Change& change) {
@@ -380,7 +380,7 @@ void Publisher::look_around() {
   std::set<NodeId> unreached;
   for (const auto& [node, outbox] : router_.outboxes()) {
     troubled |= outbox.liveness() != net::Liveness::answering && outbox.live();
-    if (!alone && outbox.out_of_reach(now) && outbox.lacks(UINT64_MAX)) unreached.insert(node);
+    if (!alone && outbox.shortfall(UINT64_MAX, now) == Outbox::Shortfall::unreachable) unreached.insert(node);
   }
   // Offers are counted, so those that stay do not change the record.
   std::erase_if(unreached,

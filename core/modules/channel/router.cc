@@ -33,7 +33,7 @@ Router::Router(const PolicyTable& policies, const mesh::Peer& self, Defaults rel
     : policies_(policies), self_(self) {
   feeds_.release = release;
   feeds_.skips_silent = std::string_view(release.value(defaults::kSilentSubscribers)) == "skip";
-  feeds_.keeps_vacancies = std::string_view(release.value(defaults::kVacantGroups)) == "keep";
+  feeds_.keeps_vacant_groups = std::string_view(release.value(defaults::kVacantGroups)) == "keep";
 }
 
 void Router::update(const mesh::Change& change, TimeNs now) {
@@ -42,13 +42,13 @@ void Router::update(const mesh::Change& change, TimeNs now) {
   changed_.insert(node);
   feeds_.changed = true;
   if (Outbox* old = find(node); old != nullptr && old->session() != peer.record.session) {
-    if (!old->left()) old->abandon("the node restarted");
+    if (old->presence() != Presence::left) old->abandon("the node restarted");
     outboxes_.erase(node);
   }
   if (peer.state == mesh::State::left) {
     Outbox* last = find(node);
     if (last != nullptr) last->leave(now);
-    if (last != nullptr && last->departed()) outboxes_.erase(node);
+    if (last != nullptr && (!last->live() || last->is_finished())) outboxes_.erase(node);
     return;
   }
   if (ASPEN_MUTANT("channel-forgets-failed-node") && !peer.live()) return void(outboxes_.erase(node));
@@ -70,8 +70,7 @@ void Router::update(const mesh::Change& change, TimeNs now) {
     outbox.keep_only(offered);
   }
   const bool dated = created && !peer.live() && !ASPEN_MUTANT("channel-old-failure-is-new");
-  outbox.set_live(peer.live(), dated ? peer.gone_at.value_or(now) : now);
-  outbox.set_suspect(peer.state == mesh::State::suspect);
+  outbox.follow(peer, dated ? peer.gone_at.value_or(now) : now);
   if (dated) outbox.expire(now);
   if (outbox.feeds().empty()) return void(outboxes_.erase(place));
   outbox.set_capabilities(peer.record.capabilities);
@@ -80,8 +79,8 @@ void Router::update(const mesh::Change& change, TimeNs now) {
 void Router::rebalance(TimeNs now) {
   if (!feeds_.changed) return;
   std::erase_if(outboxes_, [this](const auto& one) {
-    if (one.second.departed()) changed_.insert(one.first);
-    return one.second.departed();
+    if (one.second.is_finished()) changed_.insert(one.first);
+    return one.second.is_finished();
   });
   feeds_.changed = false;
   expiring_ = true;
@@ -89,15 +88,15 @@ void Router::rebalance(TimeNs now) {
     if (one.selective()) admit(one, now);
   }
   settle_unknown(now);
-  move_untold(now);
+  move_unsent(now);
   redeliver(now);
 }
 
 void Router::expire(TimeNs now) {
   rebalance(now);
-  expire_orphans(now);
+  expire_backlog(now);
   settle_unknown(now);
-  expiring_ = !unknown_.empty() || !feeds_.orphans.empty() || !feeds_.vacancies.empty();
+  expiring_ = !unknown_.empty() || !feeds_.backlog.empty() || !feeds_.vacant_groups.empty();
   std::set<std::pair<TimeNs, NodeId>> failed;
   for (auto& [node, outbox] : outboxes_) {
     expiring_ |= outbox.expire(now);
@@ -155,7 +154,7 @@ Router::Audience Router::audience(const std::string& channel, const Producer* pr
   });
   // A direct producer waits for its consumer, and a selective one decides what a new consumer gets.
   if (producer != nullptr && (producer->selective() || producer->options->to)) return all;
-  all.vacant = feeds_.vacancies.match(channel);
+  all.vacant = feeds_.vacant_groups.match(channel);
   // A member that failed before the last one closed would drop the message sooner.
   std::erase_if(all.groups, [&](const auto& group) {
     const auto vacancy = all.vacant.find(group.first);
@@ -213,7 +212,7 @@ void Router::distribute(const Audience& audience, std::span<const SharedPayload>
   for (const auto& [feed, outcome] : audience.refused) note(*feed, outcome);
   for (Feed* feed : audience.singles) push(*feed, payloads);
   // A report tells its caller that no member got the message, and the caller may publish it again.
-  if (!payloads.front()->tally) feeds_.vacancies.keep(audience.vacant, payloads);
+  if (!payloads.front()->tally) feeds_.backlog.add_for_vacant(audience.vacant, payloads);
   for (const auto& [group, members] : audience.groups) {
     for (size_t i = 0; i < payloads.size(); ++i) push(take_turn(members, now), payloads.subspan(i, 1));
   }
@@ -278,21 +277,8 @@ std::optional<NodeId> Router::full_node(const std::string& channel) const {
 }
 
 void Router::report_undelivered() const {
-  for (const auto& [node, outbox] : outboxes_) {
-    for (const auto& [subscription, feed] : outbox.feeds()) {
-      const bool awaited = outbox.cut_off() || (outbox.live() && !outbox.left() && !feed.terms.keeper);
-      const auto count = std::ranges::count_if(
-          feed.queue, [](const Feed::Entry& one) { return !is_recalled(*one.payload); });
-      if (count == 0 || !awaited) continue;
-      report_loss(
-          "closing with {} messages unacknowledged by the subscription to {:?} on node {}; they may be lost",
-          count, feed.pattern, node.short_string());
-    }
-  }
-  feeds_.vacancies.report_undelivered();
-  if (feeds_.orphans.empty()) return;
-  report_loss("closing drops {} unacknowledged messages of queue groups that have no member, such as {:?}",
-              feeds_.orphans.size(), feeds_.orphans.front().group);
+  for (const auto& [node, outbox] : outboxes_) outbox.report_undelivered();
+  feeds_.backlog.report_undelivered();
 }
 
 Result<bool> Router::flushed(uint64_t sequence, Flush level, TimeNs now) {
@@ -301,11 +287,11 @@ Result<bool> Router::flushed(uint64_t sequence, Flush level, TimeNs now) {
   const Outbox* failed = nullptr;
   const Outbox* unreached = nullptr;
   for (const auto& [node, outbox] : outboxes_) {
-    if (!feeds_.skips_silent && outbox.seems_alive() && outbox.lacks(sequence) &&
-        !ASPEN_MUTANT("channel-flush-skips-unreached")) {
+    if (!feeds_.skips_silent && !ASPEN_MUTANT("channel-flush-skips-unreached")) {
+      const Outbox::Shortfall shortfall = outbox.shortfall(sequence, now);
       // For a reliable subscription it waits as long as the node lives.
-      if (outbox.live() && !outbox.out_of_reach(now)) return false;
-      unreached = &outbox;
+      if (shortfall == Outbox::Shortfall::in_transit && outbox.live()) return false;
+      if (shortfall != Outbox::Shortfall::none) unreached = &outbox;
     }
     if (!outbox.holds(sequence, handled, now)) continue;
     if (outbox.live()) return false;
@@ -325,10 +311,11 @@ Result<bool> Router::flushed(uint64_t sequence, Flush level, TimeNs now) {
   }
   if (auto loss = std::exchange(feeds_.loss, {})) return std::unexpected(*std::move(loss));
   if (failed == nullptr) {
-    ASPEN_TRY(const bool done, orphans_flushed(sequence, handled));
+    if (handled && feeds_.unhandled_loss) return std::unexpected(*std::exchange(feeds_.unhandled_loss, {}));
+    ASPEN_TRY(const bool done, feeds_.backlog.orphans_flushed(sequence, handled));
     if (!done || level != Flush::handled_by_all || ASPEN_MUTANT("channel-flush-skips-empty-group"))
       return done;
-    return feeds_.vacancies.flushed(sequence);
+    return feeds_.backlog.vacant_flushed(sequence);
   }
   return fail(Code::UNAVAILABLE,
               "node {} has a reliable subscription and has failed; its messages are kept for one minute",

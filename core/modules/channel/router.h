@@ -101,7 +101,7 @@ class Router {
     std::vector<Feed*> singles;
     std::map<std::string_view, std::vector<Feed*>> groups;
     std::vector<std::pair<Feed*, Outcome>> refused;
-    Vacancies::Groups vacant;
+    VacantGroups::Groups vacant;
   };
 
   // A subscription that a daemon has stored, on a node that the mesh does not show.
@@ -126,11 +126,10 @@ class Router {
   // router_groups.cc
   Feed& choose(const std::vector<Feed*>& members, TimeNs now) const;
   Feed& take_turn(const std::vector<Feed*>& members, TimeNs now);
-  Feed* successor(const std::string& group, const Payload& payload, TimeNs now) const;
-  void move_untold(TimeNs now);
+  Feed* successor(std::string_view group, const Payload& payload, TimeNs now) const;
+  void move_unsent(TimeNs now);
   void redeliver(TimeNs now);
-  void expire_orphans(TimeNs now);
-  Result<bool> orphans_flushed(uint64_t sequence, bool handled);
+  void expire_backlog(TimeNs now);
 
   // router_outputs.cc
   Result<bool> try_output(Publication& publication, const Policy& policy, TimeNs now);

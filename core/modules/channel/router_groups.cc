@@ -30,7 +30,7 @@ Feed& Router::take_turn(const std::vector<Feed*>& members, TimeNs now) {
   return member;
 }
 
-Feed* Router::successor(const std::string& group, const Payload& payload, TimeNs now) const {
+Feed* Router::successor(std::string_view group, const Payload& payload, TimeNs now) const {
   // A closed producer keeps its conditions, but has no consumer limit: it admits nobody any more.
   ProducerOptions conditions = payload.producer ? *payload.producer : ProducerOptions();
   conditions.consumers_max = 0;
@@ -48,7 +48,7 @@ Feed* Router::successor(const std::string& group, const Payload& payload, TimeNs
 }
 
 // They arrive behind later messages, so this waits until the member is unreachable.
-void Router::move_untold(TimeNs now) {
+void Router::move_unsent(TimeNs now) {
   for (auto& [node, outbox] : outboxes_) {
     if (outbox.liveness() != net::Liveness::unreachable || outbox.bytes() == 0) continue;
     for (const auto& [subscription, feed] : outbox.feeds()) {
@@ -57,7 +57,7 @@ void Router::move_untold(TimeNs now) {
         const Feed* member = successor(feed.terms.group, payload, now);
         return member != nullptr && member->outbox.liveness() == net::Liveness::answering;
       };
-      for (const SharedPayload& payload : outbox.take_untold(subscription, has_taker)) {
+      for (const SharedPayload& payload : outbox.take_unsent(subscription, has_taker)) {
         Feed& member = *successor(feed.terms.group, *payload, now);
         member.turn = ++last_turn_;
         member.has_rivals = true;
@@ -72,10 +72,7 @@ void Router::move_untold(TimeNs now) {
 
 // A failed member keeps its messages while there is no other, so that it gets no duplicates if it returns.
 void Router::redeliver(TimeNs now) {
-  if (std::exchange(has_recalled_, false)) {
-    std::erase_if(feeds_.orphans, [](const Orphan& one) { return is_recalled(*one.payload); });
-    feeds_.vacancies.drop_recalled();
-  }
+  if (std::exchange(has_recalled_, false)) feeds_.backlog.drop_recalled();
   for (auto& [node, outbox] : outboxes_) {
     if (outbox.live()) continue;
     for (const auto& [subscription, feed] : outbox.feeds()) {
@@ -84,64 +81,29 @@ void Router::redeliver(TimeNs now) {
       if (successor(feed.terms.group, *oldest.payload, now) != nullptr) outbox.release(subscription);
     }
   }
-  const auto pass_on = [&](const std::string& group, const SharedPayload& payload) {
-    Feed* member = successor(group, *payload, now);
+  feeds_.backlog.hand_out(now, [&](const GroupBacklog::Message& message) {
+    if (!message.is_orphan) {
+      warn_of_conflict(feeds_.release, defaults::kVacantGroups,
+                       "a queue group gets messages from when it had no subscriber");
+    }
+    Feed* member = successor(message.group, *message.payload, now);
     if (member == nullptr) return false;
     member->turn = ++last_turn_;
-    replay(*member, payload, MessageKind::redelivered, now);
+    replay(*member, message.payload, MessageKind::redelivered, now);
     ++redelivered_;
     return true;
-  };
-  const Orphan* stuck = nullptr;  // saves the search for a run of equal ones
-  auto route = [](const Orphan& one) {
-    return std::tie(one.group, one.payload->channel, one.payload->producer);
-  };
-  for (auto it = feeds_.orphans.begin(); it != feeds_.orphans.end();) {
-    const bool hopeless = stuck != nullptr && route(*stuck) == route(*it);
-    if (!hopeless && pass_on(it->group, it->payload)) {
-      it = feeds_.orphans.erase(it);
-    } else {
-      it->since = std::min(it->since, now);
-      stuck = &*it++;
-    }
-  }
-  feeds_.vacancies.hand_out([&](const std::string& group, const SharedPayload& payload) {
-    warn_of_conflict(feeds_.release, defaults::kVacantGroups,
-                     "a queue group gets messages from when it had no subscriber");
-    return pass_on(group, payload);
   });
-  expire_orphans(now);
+  expire_backlog(now);
 }
 
-void Router::expire_orphans(TimeNs now) {
-  feeds_.dropped += feeds_.vacancies.expire(now);
-  size_t bytes = 0;
-  for (const Orphan& orphan : feeds_.orphans) bytes += orphan_cost(*orphan.payload);
-  for (; !feeds_.orphans.empty(); feeds_.orphans.pop_front()) {
-    const Orphan& oldest = feeds_.orphans.front();
-    if (bytes <= kOrphanBytesMax && now - oldest.since < kFailedWindowTime) break;
-    bytes -= orphan_cost(*oldest.payload);
-    ++feeds_.dropped;
+void Router::expire_backlog(TimeNs now) {
+  feeds_.vacant_groups.expire(now);
+  feeds_.dropped += feeds_.backlog.expire(now, [this](const GroupBacklog::Message& orphan) {
     const std::string what = fmt::format("queue group {} lost messages while it had no member",
-                                         quoted(oldest.group, module::kNameBytesMax));
+                                         quoted(orphan.group, module::kNameBytesMax));
     Feeds::lose(feeds_.unhandled_loss, what);
-    if (!oldest.flushed && !feeds_.loss) feeds_.loss = Error(Code::UNAVAILABLE, Applied::MAYBE, what);
-  }
-}
-
-Result<bool> Router::orphans_flushed(uint64_t sequence, bool handled) {
-  if (handled) {
-    if (auto loss = std::exchange(feeds_.unhandled_loss, {})) return std::unexpected(*std::move(loss));
-  }
-  const Orphan* unreported = nullptr;
-  for (Orphan& orphan : feeds_.orphans) {
-    if (orphan.payload->sequence > sequence) continue;
-    if (handled) return false;
-    if (!std::exchange(orphan.flushed, true)) unreported = &orphan;
-  }
-  if (unreported == nullptr) return true;
-  return fail(Code::UNAVAILABLE, "queue group {} has no member; its messages wait one minute for a new one",
-              quoted(unreported->group, module::kNameBytesMax));
+    if (!orphan.flushed && !feeds_.loss) feeds_.loss = Error(Code::UNAVAILABLE, Applied::MAYBE, what);
+  });
 }
 
 }  // namespace aspen::channel

@@ -15,10 +15,10 @@ bool Router::knows(const Creditor& creditor, bool counts_failed) {
   if (creditor.group.empty()) return find(creditor.single) != nullptr || unknown_.contains(creditor.single);
   std::vector<Feed*> matching;
   feeds_.routes.match(creditor.pattern, matching);
-  return feeds_.vacancies.match(creditor.pattern).contains(creditor.group) ||
+  return feeds_.vacant_groups.match(creditor.pattern).contains(creditor.group) ||
          std::ranges::any_of(matching, [&](const Feed* feed) {
            return feed->terms.group == creditor.group &&
-                  (counts_failed ? !feed->outbox.expired() : feed->outbox.live());
+                  (counts_failed ? feed->outbox.presence() != Presence::expired : feed->outbox.live());
          });
 }
 
@@ -27,8 +27,8 @@ void Router::expect(const Creditor& creditor) {
   if (knows(creditor, false) || ASPEN_MUTANT("output-group-is-forgotten")) return;
   if (creditor.group.empty()) {
     unknown_.try_emplace(creditor.single, creditor.pattern);
-  } else if (feeds_.keeps_vacancies) {
-    feeds_.vacancies.on_left(creditor.group, creditor.pattern);
+  } else if (feeds_.keeps_vacant_groups) {
+    feeds_.vacant_groups.on_left(creditor.group, creditor.pattern);
   }
   feeds_.changed = true;
 }
@@ -40,13 +40,13 @@ void Router::note_creditors(Ledger& ledger, const Audience& all) const {
   }
   for (const auto& [group, members] : all.groups) {
     for (const Feed* member : members) {
-      if (member->terms.redelivers() && !member->outbox.expired())
+      if (member->terms.redelivers() && member->outbox.presence() != Presence::expired)
         ledger.note_creditor({member->terms.group, member->pattern});
     }
   }
   for (const auto& [name, until] : all.vacant) {
     const std::string group(name);
-    for (std::string& pattern : feeds_.vacancies.patterns(group))
+    for (std::string& pattern : feeds_.vacant_groups.patterns(group))
       ledger.note_creditor({group, std::move(pattern)});
   }
 }
@@ -109,7 +109,7 @@ Result<bool> Router::try_output(Publication& publication, const Policy& policy, 
   }
   for (const auto& vacant : all.vacant) {
     const SharedPayload own = ledger.claim(output, vacant.first, kind);
-    feeds_.vacancies.keep({vacant}, {&own, 1});
+    feeds_.backlog.add_for_vacant({vacant}, {&own, 1});
   }
   ledger.note_published(sequence);
   return true;
@@ -132,7 +132,7 @@ void Router::pay_debts(Ledger& ledger, const SharedPayload& output, TimeNs now) 
     const SharedPayload own =
         ledger.claim(output, debt->group, debt->may_repeat ? MessageKind::repeated : MessageKind::resumed);
     if (feed == all.singles.end()) {
-      feeds_.orphans.push_back({debt->group, own, true});
+      feeds_.backlog.add_orphan(debt->group, own, true);
     } else {
       replay(**feed, own, MessageKind::live, now);
     }
