@@ -35,7 +35,7 @@ func treeText(tree any) string {
 
 func (n *nestedFields) addTo(state []byte, class reflect.Type) ([]byte, error) {
 	saved := jsonTree(state)
-	_, doubtful := n.graft(n.stored, n.known, saved)
+	_, doubtful := n.merge(n.stored, n.known, saved)
 	if doubtful != "" && n.onlyDeclared {
 		return nil, fmt.Errorf("cannot store the state: an item of a list has the undeclared field %q, and was changed, moved or removed; "+
 			"declare the field, or raise the kind's version to remove it", doubtful)
@@ -46,15 +46,15 @@ func (n *nestedFields) addTo(state []byte, class reflect.Type) ([]byte, error) {
 	return json.Marshal(saved)
 }
 
-// graft adds the unknown fields to saved. It returns the name of one that it added, and of one whose place is in doubt.
-func (n *nestedFields) graft(stored, known, saved any) (added, doubtful string) {
+// merge adds the unknown fields to saved. It returns the name of one that it added, and of one whose place is in doubt.
+func (n *nestedFields) merge(stored, known, saved any) (added, doubtful string) {
 	if items, isList := stored.([]any); isList {
 		before, _ := known.([]any)
 		after, _ := saved.([]any)
 		if n.onlyDeclared {
-			return n.graftItems(items, before, after)
+			return n.mergeItems(items, before, after)
 		}
-		return n.graftSimilarItems(items, before, after)
+		return n.mergeSimilarItems(items, before, after)
 	}
 	members, _ := stored.(map[string]any)
 	before, _ := known.(map[string]any)
@@ -64,7 +64,7 @@ func (n *nestedFields) graft(stored, known, saved any) (added, doubtful string) 
 	}
 	for name, value := range members {
 		if own, found := spellingIn(before, name); found {
-			one, other := n.graft(value, before[own], after[own])
+			one, other := n.merge(value, before[own], after[own])
 			added, doubtful = statedOr(added, one), statedOr(doubtful, other)
 		} else if _, written := after[name]; !written && n.names[name] {
 			after[name], added = value, name
@@ -85,13 +85,13 @@ func spellingIn(members map[string]any, name string) (string, bool) {
 	return "", false
 }
 
-// graftItems keeps the unknown fields of each item that is unchanged at its index. Those of another are in doubt.
-func (n *nestedFields) graftItems(stored, before, after []any) (added, doubtful string) {
+// mergeItems keeps the unknown fields of each item that is unchanged at its index. Those of another are in doubt.
+func (n *nestedFields) mergeItems(stored, before, after []any) (added, doubtful string) {
 	for i := 0; i < len(stored) && i < len(before) && len(after) > 0; i++ {
 		if i < len(after) && reflect.DeepEqual(before[i], after[i]) {
-			one, _ := n.graft(stored[i], before[i], after[i])
+			one, _ := n.merge(stored[i], before[i], after[i])
 			added = statedOr(added, one)
-		} else if lost, _ := n.graft(stored[i], before[i], jsonTree([]byte(treeText(before[i])))); lost != "" {
+		} else if lost, _ := n.merge(stored[i], before[i], jsonTree([]byte(treeText(before[i])))); lost != "" {
 			return added, lost
 		}
 	}

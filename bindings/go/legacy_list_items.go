@@ -16,8 +16,8 @@ func (n *nestedFields) warnOfGuess(class reflect.Type, name string) {
 	}
 }
 
-// graftSimilarItems gives an item's unknown fields to an equal item, or else to a similar one at the same index.
-func (n *nestedFields) graftSimilarItems(stored, before, after []any) (added, doubtful string) {
+// mergeSimilarItems gives an item's unknown fields to an equal item, or else to a similar one at the same index.
+func (n *nestedFields) mergeSimilarItems(stored, before, after []any) (added, doubtful string) {
 	unmatched := map[string][]int{}
 	for i := 0; i < len(before) && i < len(stored); i++ {
 		text := treeText(before[i])
@@ -31,7 +31,7 @@ func (n *nestedFields) graftSimilarItems(stored, before, after []any) (added, do
 			changed[i] = item
 			continue
 		}
-		one, _ := n.graft(stored[places[0]], before[places[0]], item)
+		one, _ := n.merge(stored[places[0]], before[places[0]], item)
 		added, unmatched[text] = statedOr(added, one), places[1:]
 	}
 	// Without a new item, which may be a changed one, the unmatched items were removed.
@@ -50,7 +50,7 @@ func (n *nestedFields) graftSimilarItems(stored, before, after []any) (added, do
 			if !sharesUniqueTrait(before[i], heir, counts) {
 				heir = jsonTree([]byte(text)) // only to learn what is dropped
 			}
-			one, other := n.graft(stored[i], before[i], heir)
+			one, other := n.merge(stored[i], before[i], heir)
 			doubtful = statedOr(doubtful, statedOr(one, other))
 		}
 	}

@@ -45,7 +45,7 @@ Result<Connection*> EndpointImpl::connect(const NodeId& peer, const std::string&
     state.race.note(added.error());
   }
   await_answer(state);
-  absences_.dial_began(peer, executor_.now());
+  unconnected_.dial_began(peer, executor_.now());
   if (path_owner_ != nullptr) path_owner_->dial_began(peer);
   return &state;
 }

@@ -191,7 +191,7 @@ class EndpointImpl final : public LinkOwner, public Paths, public std::enable_sh
   AcceptQueue accepts_{executor_};
   crypto::VerifiedChains verified_;
   ClosedLinks closed_links_;
-  Absences absences_;
+  UnconnectedPeers unconnected_;
   std::deque<Address> strangers_;  // the last few senders of packets that belong to no connection
   FailedAttempts failed_;          // by socket address and by key
   std::map<NodeId, std::unique_ptr<ConnectionState>> peers_;

@@ -175,7 +175,7 @@ void EndpointImpl::connected(ConnectionState& state) {
   state.connected_at = executor_.env().now();
   state.announced = true;
   state.address = link.where();
-  absences_.connected(state.peer_id);
+  unconnected_.connected(state.peer_id);
   log(LogLevel::debug, "net: connected to node {} at {}", state.peer_id.short_string(), state.address);
   if (path_owner_ != nullptr) path_owner_->connected(state.peer_id);
   if (options_.on_connected) executor_.contained([&] { options_.on_connected(state); });
@@ -248,7 +248,7 @@ Connection* EndpointImpl::find(const NodeId& peer) {
 
 Liveness EndpointImpl::liveness(const NodeId& peer) {
   const Connection* connection = find(peer);
-  return connection != nullptr ? connection->liveness() : absences_.of(peer, executor_.now());
+  return connection != nullptr ? connection->liveness() : unconnected_.of(peer, executor_.now());
 }
 
 std::vector<Connection*> EndpointImpl::connections() {
@@ -261,7 +261,7 @@ std::vector<Connection*> EndpointImpl::connections() {
 
 void EndpointImpl::end_state(ConnectionState& state, Error why) {
   state.current_phase = ConnectionPhase::closed;
-  absences_.ended(state.peer_id, why, executor_.now());
+  unconnected_.ended(state.peer_id, why, executor_.now());
   state.why = std::move(why);
   state.wait.disarm();
   state.race.finish(nullptr);

@@ -211,6 +211,8 @@ TimeNs LivenessDetector::ping_at() const {
 TimeNs LivenessDetector::verdict_at() const {
   if (!awaits_answer() || state_ == Liveness::unreachable) return kNever;
   if (state_ == Liveness::answering) return asked_at_ + overdue_time();
+  // The peer's silence counts from its last answer. A peer that was asked late still gets most of that time,
+  // and a distant one time for two answers. A late node may need four of its own turns for one exchange.
   const DurationNs patience = (scale_ * options_.unreachable_after) + (4 * executor_.lateness());
   return std::max({answered_at_ + patience, asked_at_ + (patience * 7 / 8), asked_at_ + (2 * stretched(0))});
 }
@@ -241,13 +243,13 @@ Error LivenessDetector::silence() const {
                       problem)};
 }
 
-void Absences::dial_began(const NodeId& peer, TimeNs now) {
+void UnconnectedPeers::dial_began(const NodeId& peer, TimeNs now) {
   Absence& absence = peers_[peer];
   absence.dialed_at = now;
   if (absence.lost_at < now - kLossMemory) absence.lost_at.reset();
 }
 
-void Absences::ended(const NodeId& peer, const Error& why, TimeNs now) {
+void UnconnectedPeers::ended(const NodeId& peer, const Error& why, TimeNs now) {
   if (why.code == kClosedUnused) return connected(peer);
   peers_[peer] = {kNever, now};
   if (now < sweep_at_) return;
@@ -257,7 +259,7 @@ void Absences::ended(const NodeId& peer, const Error& why, TimeNs now) {
   });
 }
 
-Liveness Absences::of(const NodeId& peer, TimeNs now) const {
+Liveness UnconnectedPeers::of(const NodeId& peer, TimeNs now) const {
   const auto found = peers_.find(peer);
   if (found == peers_.end()) return Liveness::answering;
   const auto& [dialed_at, lost_at] = found->second;

@@ -134,7 +134,7 @@ class LivenessDetector {
 };
 
 // The liveness of an endpoint's peers that have no connection.
-class Absences {
+class UnconnectedPeers {
  public:
   void dial_began(const NodeId& peer, TimeNs now);
   void connected(const NodeId& peer) { peers_.erase(peer); }

@@ -14,7 +14,7 @@ from messages import Fixed, Row, Some, encode, invalid, valid
 
 SUBJECT: Row = {"store": "", "name": "books", "life": 12, "nonce": 2**64 - 1}
 PARENT: Row = {"store": "", "name": "template", "life": 3, "nonce": 9}
-DESCENT: Row = {"message": 2, "parent": PARENT, "position": 7}
+PARENTAGE: Row = {"message": 2, "parent": PARENT, "position": 7}
 TARGET: Row = {"is_channel": True, "name": "ledger"}
 ATTESTATION = "aspen/daemon-attestation/1"
 
@@ -35,7 +35,7 @@ def identity(subject: Row) -> str:
     return bytes(domain_hash("aspen/daemon-identity/1", encode({"message": 1} | subject))).hex()
 
 
-def tenure(epoch: int, host: str, inherited: int) -> Row:
+def assignment(epoch: int, host: str, inherited: int) -> Row:
     positions: Row = {"first": inherited + 1, "inherited": Some(inherited)}
     return {"message": 1, "epoch": epoch, "host": Fixed(key(host)), **positions}
 
@@ -78,14 +78,14 @@ def sealed(causes: list[Row], attestation: Row, signer: str) -> list[Row]:
     own = digest(ATTESTATION, attestation)
     signature = ed25519.sign(seed(signer), domain_hash("aspen/daemon-seal/1", own, root))
     return [
-        cause | {"seal": {"tenure": own, "path": path, "signature": signature}}
+        cause | {"seal": {"assignment": own, "path": path, "signature": signature}}
         for cause, path in zip(causes, paths, strict=True)
     ]
 
 
 def summary(last: Row, attestation: Row, signer: str) -> Row:
     head = {"to": TARGET, "sequence": last["position"], "hash": last["hash"]}
-    statement: Row = {"message": 14, "tenure": digest(ATTESTATION, attestation), "heads": [head]}
+    statement: Row = {"message": 14, "assignment": digest(ATTESTATION, attestation), "heads": [head]}
     return signed("aspen/daemon-summary/1", statement, signer)
 
 
@@ -94,7 +94,7 @@ def certificate(*attestations: Row, end: Row | None = None) -> Row:
 
 
 CAUSES = chain(5)
-FORK, FIRST, SECOND = attested(DESCENT), attested(tenure(1, "first", 0)), attested(tenure(2, "second", 3))
+FORK, FIRST, SECOND = attested(PARENTAGE), attested(assignment(1, "first", 0)), attested(assignment(2, "second", 3))
 OUTPUTS = sealed(CAUSES[:3], FIRST, "first") + sealed(CAUSES[3:], SECOND, "second")
 END = summary(CAUSES[-1], SECOND, "second")
 WHOLE = certificate(FORK, FIRST, SECOND, end=END)
@@ -117,7 +117,7 @@ def histories() -> list[Row]:
     a, b, c, d, e = OUTPUTS
     early_end = summary(CAUSES[2], FIRST, "first")
     short_end = summary(CAUSES[1], SECOND, "second")
-    claim = tenure(1, "first", 0)
+    claim = assignment(1, "first", 0)
     other = attested(claim, PARENT)
     return [
         history("whole", "", OUTPUTS),
@@ -140,7 +140,7 @@ def histories() -> list[Row]:
         history("another network", "output 0 .* another network", [a]) | {"network": base32(key("other"))},
         history("attested by a client", "forged.* epoch 1", [], certificate(attested(claim, roles=CLIENT))),
         history("attested too late", "forged.* epoch 1", [], certificate(attested(claim, not_after=NOW))),
-        history("another parent", "forged.* parent", [], certificate(FORK | {"claim": DESCENT | {"position": 8}})),
+        history("another parent", "forged.* parent", [], certificate(FORK | {"claim": PARENTAGE | {"position": 8}})),
         history("a changed end", "forged.* last outputs", [], certificate(SECOND, end=END | {"heads": []})),
         history("added by a former host", "output 2 .* forged", [a, b, c], certificate(FIRST, SECOND, end=short_end)),
         history("a former host's end", "may be missing", [a, b, c], certificate(FIRST, SECOND, end=early_end)),
@@ -148,12 +148,12 @@ def histories() -> list[Row]:
 
 
 def signed_daemon() -> Row:
-    deep = CAUSES[0] | {"seal": {"tenure": b"", "path": [bytes(32)] * 6, "signature": b""}}
+    deep = CAUSES[0] | {"seal": {"assignment": b"", "path": [bytes(32)] * 6, "signature": b""}}
     return {
         "valid": [
-            valid("frame", "attest", request({"message": 8, "life": 12, "claim": tenure(2, "second", 3)})),
+            valid("frame", "attest", request({"message": 8, "life": 12, "claim": assignment(2, "second", 3)})),
             valid("frame", "summarize", request({"message": 9, "epoch": 2})),
-            valid("signed", "descent", FORK),
+            valid("signed", "parentage", FORK),
             valid("signed", "summary", END),
             valid("signed", "certificate", certificate(SECOND, end=END)),
             valid("cause", "unsigned", CAUSES[1]),

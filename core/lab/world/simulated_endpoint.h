@@ -114,7 +114,7 @@ class SimulatedEndpoint final : public Receiver, public std::enable_shared_from_
   size_t half_open_ = 0;
   net::AcceptQueue accepts_{executor_};
   crypto::VerifiedChains verified_;
-  net::Absences absences_;
+  net::UnconnectedPeers unconnected_;
   std::map<NodeId, std::unique_ptr<SimulatedConnection>> peers_;
   std::vector<std::unique_ptr<SimulatedConnection>> ended_;
 

@@ -41,7 +41,7 @@ Result<net::Connection*> SimulatedEndpoint::connect(const NodeId& peer, const st
   connection.address = address;
   connection.announced = true;
   connection.was_dialed = true;
-  absences_.dial_began(peer, executor_.now());
+  unconnected_.dial_began(peer, executor_.now());
   uint64_t key = network_.new_key() * 2;
   auto& slot = links_[key];
   slot = std::make_unique<SimulatedLink>(*this, true, key, network_.port_of(address), peer);
@@ -150,7 +150,7 @@ void SimulatedEndpoint::connected(SimulatedConnection& connection) {
   no_longer_half_open(link);
   connection.current_phase = ConnectionPhase::connected;
   connection.connected_at = executor_.env().now();
-  absences_.connected(connection.peer_id);
+  unconnected_.connected(connection.peer_id);
   connection.announced = true;
   connection.address = link.remote_address();
   log(LogLevel::debug, "net: connected to node {} at {}", connection.peer_id.short_string(),
@@ -199,7 +199,7 @@ net::Connection* SimulatedEndpoint::find(const NodeId& peer) {
 
 net::Liveness SimulatedEndpoint::liveness(const NodeId& peer) {
   const net::Connection* connection = find(peer);
-  return connection != nullptr ? connection->liveness() : absences_.of(peer, executor_.now());
+  return connection != nullptr ? connection->liveness() : unconnected_.of(peer, executor_.now());
 }
 
 std::vector<net::Connection*> SimulatedEndpoint::connections() {
@@ -212,7 +212,7 @@ std::vector<net::Connection*> SimulatedEndpoint::connections() {
 
 void SimulatedEndpoint::end_connection(SimulatedConnection& connection, Error why) {
   connection.current_phase = ConnectionPhase::closed;
-  absences_.ended(connection.peer_id, why, executor_.now());
+  unconnected_.ended(connection.peer_id, why, executor_.now());
   connection.why = std::move(why);
   connection.wait.disarm();
   auto own = peers_.find(connection.peer_id);

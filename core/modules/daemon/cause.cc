@@ -19,14 +19,15 @@ CausalLink link_of(const Cause& cause) {
           hash_text(cause.parent)};
 }
 
-std::vector<Bytes> seal_causes(const crypto::KeyPair& host, const Bytes& tenure, std::vector<Cause> causes) {
+std::vector<Bytes> seal_causes(const crypto::KeyPair& host, const Bytes& assignment,
+                               std::vector<Cause> causes) {
   std::vector<Bytes> encoded;
   while (encoded.size() < causes.size()) {
     const std::span<Cause> batch = std::span(causes).subspan(
         encoded.size(), std::min(causes.size() - encoded.size(), kSealedOutputsMax));
     std::vector<Bytes> hashes;
     for (const Cause& cause : batch) hashes.push_back(cause.hash);
-    std::vector<Seal> seals = make_seals(host, tenure, std::move(hashes));
+    std::vector<Seal> seals = make_seals(host, assignment, std::move(hashes));
     for (size_t i = 0; i < batch.size(); ++i) {
       batch[i].seal.emplace(std::move(seals[i]));
       encoded.push_back(codec::encode(batch[i]));

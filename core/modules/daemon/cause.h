@@ -39,7 +39,8 @@ struct Cause {
 Bytes output_hash(Cause cause, BytesView data);
 CausalLink link_of(const Cause& cause);
 // Encodes them with their seals.
-std::vector<Bytes> seal_causes(const crypto::KeyPair& host, const Bytes& tenure, std::vector<Cause> causes);
+std::vector<Bytes> seal_causes(const crypto::KeyPair& host, const Bytes& assignment,
+                               std::vector<Cause> causes);
 
 // Checks outputs in the order in which they arrived; several chains may be interleaved.
 // Errors: CORRUPT naming the first bad output; INVALID_ARGUMENT.

@@ -21,7 +21,7 @@ void Deliveries::start() {
   if (stage_ == Stage::idle) {
     stage_ = Stage::opening;
     launch("daemon outputs", [this, end = core_.inbox.accepted()](rt::Cx& cx) { return open(cx, end); });
-    signer_.claim_tenure([this] { start(); });
+    signer_.claim_assignment([this] { start(); });
   }
   for (const auto& [queue, outputs] : core_.outputs.queues()) {
     if (deliverable(queue) && delivering_.insert(queue).second)
@@ -33,7 +33,7 @@ bool Deliveries::deliverable(const std::string& queue) const {
   const auto found = core_.outputs.queues().find(queue);
   return found != core_.outputs.queues().end() &&
          found->second.front().sequence <= core_.history.stored_sequence() && !instance_.is_revoked() &&
-         !signer_.awaits_tenure() && (!queue.empty() || stage_ == Stage::open);
+         !signer_.awaits_assignment() && (!queue.empty() || stage_ == Stage::open);
 }
 
 size_t Deliveries::window(const std::string& queue) const {

@@ -96,7 +96,8 @@ rt::Task<Result<>> Deliveries::deliver_left(rt::Cx& cx, std::list<Output> output
     const Output& output = outputs.front();
     if (is_done(Outputs::queue_of(output.to), output.sequence)) continue;
     if (output.to.is_channel && !co_await services_.channels.await_policies(cx)) break;
-    if (signer_.awaits_tenure() || instance_.is_revoked() || !instance_.authorize_output(output.to)) break;
+    if (signer_.awaits_assignment() || instance_.is_revoked() || !instance_.authorize_output(output.to))
+      break;
     const Bytes& cause = sealed.empty() ? output.cause : sealed[index];
     if (output.to.is_channel) {
       channel::Stamped message = stamped(output, cause);

@@ -43,7 +43,7 @@ class Instance : public std::enable_shared_from_this<Instance> {
   // Gives the program a control event, which is not logged. Ignored unless the instance serves.
   void control(EventKind kind);
   Statistics statistics() const { return core_.statistics(now()); }
-  // None unless it is signed, has its tenure and has replayed its log.
+  // None unless it is signed, has its assignment and has replayed its log.
   std::optional<Summary> summary() const { return signer_.summary(); }
 
   // These fail with the reason for end().

@@ -139,7 +139,7 @@ rt::Task<Result<>> Instance::exit(rt::Cx& cx, Verdict verdict) {
   deliveries_.start();
   const TimeNs give_up = cx.after(kExitFlushTime);
   ASPEN_CO_CHECK(co_await deliveries_.flush(cx, kExitFlushTime));
-  while ((signer_.awaits_tenure() || quarantine_.has_failed(UINT64_MAX)) && cx.now() < give_up)
+  while ((signer_.awaits_assignment() || quarantine_.has_failed(UINT64_MAX)) && cx.now() < give_up)
     ASPEN_CO_CHECK(co_await wait_until(cx, changed_, give_up));
   if (const std::optional<Summary> last = summary())
     std::ignore = co_await storage_.put_summary(cx, owner_, *last);
@@ -155,7 +155,7 @@ rt::Task<Result<>> Instance::run_courier(rt::Cx& cx) {
   ASPEN_CO_CHECK(co_await deliveries_.load_outbox(cx));
   ASPEN_CO_CHECK(co_await acquire(cx, from_, Phase::exited));
   deliveries_.start();
-  ASPEN_CO_CHECK(co_await until(cx, [this] { return !signer_.awaits_tenure(); }));
+  ASPEN_CO_CHECK(co_await until(cx, [this] { return !signer_.awaits_assignment(); }));
   if (const std::optional<Summary> last = summary())
     std::ignore = co_await storage_.put_summary(cx, owner_, *last);
   ASPEN_CO_CHECK(co_await deliveries_.empty_outbox(cx));

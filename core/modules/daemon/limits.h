@@ -48,7 +48,7 @@ inline constexpr DurationNs kCloseFlushTime = 100 * kMillisecond;  // that a clo
 // Signed daemons.
 inline constexpr size_t kSealDepthMax = 5;  // a cause with the longest names has room for this path
 inline constexpr size_t kSealedOutputsMax = size_t{1} << kSealDepthMax;  // under one signature
-inline constexpr size_t kTenuresMax = 1024;               // of one daemon; the oldest is deleted
+inline constexpr size_t kAssignmentsMax = 1024;           // of one daemon; the oldest is deleted
 inline constexpr size_t kVerifiedOutputsMax = 1'000'000;  // in one call
 inline constexpr DurationNs kAttestTimeMin = kSecond;     // that a host waits for one member; doubles
 inline constexpr DurationNs kAttestTimeMax = 8 * kSecond;

@@ -56,8 +56,8 @@ struct Upload {
     const Owner owner{.host = {}, .session = cx.env().random_u64()};
     ASPEN_CO_TRY(const uint64_t life, co_await claim(cx, owner));
     if (parent.subject) {
-      const Attest descent{life, Descent{*parent.subject, parent.checkpoint.position}};
-      ASPEN_CO_TRY(Attestation attested, co_await get_attested(cx, services, storage.name(), descent));
+      const Attest parentage{life, Parentage{*parent.subject, parent.checkpoint.position}};
+      ASPEN_CO_TRY(Attestation attested, co_await get_attested(cx, services, storage.name(), parentage));
       ASPEN_CO_CHECK(co_await storage.put_attestation(cx, owner, std::move(attested)));
     }
     CheckpointId& id = record.checkpoint;

@@ -152,7 +152,7 @@ class Storage {
   rt::Task<Result<uint64_t>> keep(rt::Cx& cx, Owner owner, const std::vector<Quarantined>& rows);
   // Checkpoint::outlived. Requires: check_keeps_work() passes.
   rt::Task<Result<>> write_outlived(rt::Cx& cx, Owner owner, CheckpointId id, const std::vector<Mark>& marks);
-  // Deletes the tenures beyond kTenuresMax.
+  // Deletes the assignments beyond kAssignmentsMax.
   rt::Task<Result<>> put_attestation(rt::Cx& cx, Owner owner, Attestation attestation);
   rt::Task<Result<>> put_summary(rt::Cx& cx, Owner owner, const Summary& summary);
 

@@ -2,11 +2,11 @@
 //
 // A wait behind `then`, `catch`, `finally`, `Promise.all` and the like is known, and can be withdrawn. So is one that a
 // racing async function awaits itself. Any other loser stays open, and the run pauses at the next wait of its name. `Paths`
-// finds those, or else `Descent`. No path leads to a promise that is resolved from outside its executor, so a loser is
+// finds those, or else `SuspectWaits`. No path leads to a promise that is resolved from outside its executor, so a loser is
 // also suspected if it settles in a signal's turn, or is pending while two waits share a name.
 'use strict';
 
-const { Descent } = require('./workflow_descent.js');
+const { SuspectWaits } = require('./workflow_suspects.js');
 const { Interest, expose, followPromise, interests, mayWait } = require('./workflow_interest.js');
 const { Paths } = require('./workflow_paths.js');
 
@@ -28,7 +28,7 @@ class Races {
   #fresh = new Map();
   /** @type {string | undefined} of the signal that began this turn */
   #signal;
-  #descent = new Descent();
+  #suspectWaits = new SuspectWaits();
   #rules;
   #open;
   #onSettled;
@@ -94,7 +94,7 @@ class Races {
   /** @type {(promises: Promise<unknown>[], members: Interest[]) => void} */
   #onUnseenLoss(promises, members) {
     const losers = members.filter(({ isLeft, isOpaque, done }) => isLeft && isOpaque && !done);
-    this.#descent.onLoss(losers, this.#open);
+    this.#suspectWaits.onLoss(losers, this.#open);
     for (const loser of losers) expose(promises[members.indexOf(loser)], this.#onSettled, true);
   }
 
@@ -126,7 +126,7 @@ class Races {
 
   /** @type {(command: Command, place: string) => void} */
   onCommand(command, place) {
-    this.#descent.add(command);
+    this.#suspectWaits.add(command);
     if (!this.isDeep || command.signal === undefined) return;
     this.#fresh.set(command, place);
     this.paths.addWait(command);
@@ -135,7 +135,7 @@ class Races {
   /** @type {(command: Command, hasValue: boolean) => void} for the one whose outcome it delivers */
   onTurn(command, hasValue) {
     this.paths.onTurn(hasValue ? command : undefined);
-    this.#descent.onTurn(command, hasValue);
+    this.#suspectWaits.onTurn(command, hasValue);
     this.#signal = hasValue ? command.signal : undefined;
     if (this.#signal === undefined) return;
     this.#suspects = new Set(this.#left.filter(({ isOpaque }) => isOpaque));
@@ -156,7 +156,7 @@ class Races {
       const { signal = '' } = wait;
       const rivals = older.filter((one) => one.signal === signal);
       const isSuspect = this.#takers.get(signal)?.isLeft || (hasOrphan && rivals.length > 0);
-      if (!isSuspect && !this.paths.followsLoser(wait, rivals) && !this.#descent.followsLoser(wait)) continue;
+      if (!isSuspect && !this.paths.followsLoser(wait, rivals) && !this.#suspectWaits.followsLoser(wait)) continue;
       return `the wait for the signal ${signal} at ${place} follows one inside a function or a promise that has lost a race, `
         + 'and that takes a signal unseen; race the waits themselves, or use flow.select';
     }

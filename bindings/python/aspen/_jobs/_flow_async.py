@@ -352,7 +352,7 @@ class AsyncWorkflow(FlowBase):
         self._routine.report_branches()
         self._issue(self._continue(payload), False)
         self._commands.fenced = True
-        self._routine.end_solo()
+        self._routine.end_fast_path()
 
     def _issue(self, command: Command, concurrent: bool) -> Command:
         return self._routine.issue(command, concurrent)
@@ -366,25 +366,25 @@ class AsyncWorkflow(FlowBase):
     async def _perform(self, command: Command) -> Any:
         routine = self._routine
         routine.issue(command, False)
-        if routine.solo is None:
+        if routine.fast_path is None:
             return await self._result_of(command)
         token = scope.set(None)
         is_local = command.step is not None and command.compensate is None  # it may begin without a commit
         try:
-            while not command.order and routine.solo is not None and not self._cancelled:
+            while not command.order and routine.fast_path is not None and not self._cancelled:
                 self._in_own_turn = True
                 actions = self._commands.turn.finish(await self._turn(is_local))
                 self._in_own_turn = is_local = False
                 if len(actions) == 1 and actions[0].kind < _native.JOBS_ACTION_KIND_RUN:
-                    routine.deliver_solo(actions[0])
+                    routine.deliver_on_fast_path(actions[0])
                 elif len(actions) == 1 and actions[0].alone and command.step is not None:
                     await self._try(actions[0], command.step, StepAttempt(self, actions[0].key, actions[0].attempt))
                 else:
-                    routine.end_solo(actions)
+                    routine.end_fast_path(actions)
         except asyncio.CancelledError:  # the turn may have succeeded anyway, and the engine does not repeat its actions
             if self._in_own_turn:
                 self._commands.set_withdrawn(command, True, _native.JOBS_CHANGE_ABANDON)
-                routine.end_solo(read_actions(self._last_turn))
+                routine.end_fast_path(read_actions(self._last_turn))
             raise
         finally:
             self._in_own_turn = False
@@ -410,7 +410,7 @@ class AsyncWorkflow(FlowBase):
         super()._cancel()
         if hasattr(self, "_routine"):  # a step may hang, and only a turn says when to stop it
             with suppress(RuntimeError):  # the loop has closed
-                self._event_loop.call_soon_threadsafe(lambda: None if self._in_own_turn else self._routine.end_solo())
+                self._event_loop.call_soon_threadsafe(lambda: None if self._in_own_turn else self._routine.end_fast_path())
 
     async def _result_of(self, command: Command) -> Any:
         await self._routine.wait(command)
@@ -492,7 +492,7 @@ class AsyncWorkflow(FlowBase):
         return self._routine.outcome.result()
 
     async def _take_turns(self) -> Action:
-        actions = [] if self._routine.solo is None else await self._routine.solo
+        actions = [] if self._routine.fast_path is None else await self._routine.fast_path
         while True:
             for action in actions:
                 if action.kind < _native.JOBS_ACTION_KIND_RUN:

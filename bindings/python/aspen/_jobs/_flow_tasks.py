@@ -106,11 +106,12 @@ class Routine:
         self._timers.freeze()
         self._context = copy_context()
         self._context.run(scope.set, self._scope)
-        self.solo: asyncio.Future[list[Action]] | None = None
+        # While the run has one task, that task gets its outcomes directly. This future ends with that state.
+        self.fast_path: asyncio.Future[list[Action]] | None = None
         self._context.run(self.create_task, self._main(body), {})
         # While it has one task that awaits only the flow, that task takes its own turns, which is much cheaper. The
         # result is the actions that it leaves to the attempt's task.
-        self.solo = self._loop.create_future()
+        self.fast_path = self._loop.create_future()
 
     async def _main(self, body: Callable[[], object]) -> None:
         value, error = None, None
@@ -127,20 +128,20 @@ class Routine:
             self.report_branches()
             self._commands.settle(self.outcome, value, error)
             self._commands.end(error)
-        self.end_solo()
+        self.end_fast_path()
 
-    def end_solo(self, actions: list[Action] | None = None) -> None:
-        if (solo := self.solo) is not None:
-            self.solo = None
-            if not solo.done():
-                solo.set_result(actions or [])
+    def end_fast_path(self, actions: list[Action] | None = None) -> None:
+        if (fast_path := self.fast_path) is not None:
+            self.fast_path = None
+            if not fast_path.done():
+                fast_path.set_result(actions or [])
 
     # ---- what the loop's wrappers call ----
 
     def scheduled(self, callback: object, is_foreign: bool) -> None:
         self._scheduled = True
-        if self.solo is not None:
-            self.end_solo()
+        if self.fast_path is not None:
+            self.end_fast_path()
             if is_foreign:
                 self._timers.catch_up()
         if type(task := getattr(callback, "__self__", None)) is Branch:
@@ -153,7 +154,7 @@ class Routine:
             self._real.call_soon(self._watch, context=Context())
 
     def create_task(self, coroutine: Coroutine[Any, Any, Any], options: dict[str, Any]) -> asyncio.Task[Any]:
-        self.end_solo()  # an eager task runs before anything is scheduled
+        self.end_fast_path()  # an eager task runs before anything is scheduled
         if self._tasks and not self._infers:
             self._batches = self._batches or Batches()
         task = Branch(coroutine, len(self._tasks), self._salt, self._batches, loop=self._loop, **options)
@@ -227,7 +228,7 @@ class Routine:
         self._timers.freeze(action.time_ms / 1000)
         self._context.run(self._commands.deliver, action)
 
-    def deliver_solo(self, action: Action) -> None:
+    def deliver_on_fast_path(self, action: Action) -> None:
         self._timers.freeze(action.time_ms / 1000)
         self._commands.deliver(action)
 
@@ -238,7 +239,7 @@ class Routine:
         if own is not None and own.follower is None:  # a task of the function, while a compensation runs
             raise Suspended
         if concurrent or own is not self._scope:
-            self.end_solo()
+            self.end_fast_path()
         if own is not self._scope:
             return self._commands.issue(command, concurrent, self._stray_timing(0))
         if type(task) is not Branch:
@@ -261,7 +262,7 @@ class Routine:
     async def wait(self, *outcomes: Outcome) -> None:
         """Until one has ended. Then, or if the task is cancelled, the commands that nobody awaits are withdrawn."""
         future: asyncio.Future[None] = self._loop.create_future()
-        self.end_solo()
+        self.end_fast_path()
 
         def wake() -> None:
             if not future.done():

@@ -6,19 +6,20 @@
 namespace aspen::daemon {
 namespace {
 
-bool holds_tenure(const NodeId& caller, const Tenure& tenure, const Stored& stored) {
+bool holds_assignment(const NodeId& caller, const Assignment& assignment, const Stored& stored) {
   if (ASPEN_MUTANT("daemon-attests-any-host")) return true;
-  return tenure.host == caller && stored.owner && stored.record.epoch == tenure.epoch &&
-         stored.owner->host == caller && stored.owner->epoch == tenure.epoch;
+  return assignment.host == caller && stored.owner && stored.record.epoch == assignment.epoch &&
+         stored.owner->host == caller && stored.owner->epoch == assignment.epoch;
 }
 
 // Whoever may use the parent could also host it, so comparing the two states would prove no more.
-rt::Task<Result<>> check_descent(rt::Cx& cx, Services& services, crypto::Membership who, Descent descent) {
-  const std::string& name = descent.parent.name;
+rt::Task<Result<>> check_parentage(rt::Cx& cx, Services& services, crypto::Membership who,
+                                   Parentage parentage) {
+  const std::string& name = parentage.parent.name;
   ASPEN_CO_CHECK(check_daemon(who, name));
-  ASPEN_CO_TRY(const Stored parent, co_await services.storage(name, descent.parent.life).find(cx));
-  if (subject_of(services, name, parent) != descent.parent ||
-      parent.record.checkpoint.position < descent.position)
+  ASPEN_CO_TRY(const Stored parent, co_await services.storage(name, parentage.parent.life).find(cx));
+  if (subject_of(services, name, parent) != parentage.parent ||
+      parent.record.checkpoint.position < parentage.position)
     co_return fail(Code::NOT_FOUND, "{} has no such snapshot", label(name));
   co_return Result<>();
 }
@@ -51,14 +52,14 @@ rt::Task<Result<Answer>> attest(rt::Cx& cx, Services& services, module::Caller c
   const module::Identity& self = services.node.identity;
   if (!self.membership.is_member()) co_return Retry{"the node is not a member"};
   ASPEN_CO_TRY(const Stored stored, co_await services.storage(name).read(cx));
-  const auto* tenure = std::get_if<Tenure>(&request.claim);
+  const auto* assignment = std::get_if<Assignment>(&request.claim);
   // A fork is attested before its first host starts.
   const bool current =
-      tenure != nullptr ? holds_tenure(caller.node, *tenure, stored) : stored.record.epoch == 0;
+      assignment != nullptr ? holds_assignment(caller.node, *assignment, stored) : stored.record.epoch == 0;
   if (stored.life != request.life || !current)
     co_return fail(Code::NOT_FOUND, "{} has moved, restarted or stopped", label(name));
-  if (const auto* descent = std::get_if<Descent>(&request.claim))
-    ASPEN_CO_CHECK(co_await check_descent(cx, services, caller.ticket, *descent));
+  if (const auto* parentage = std::get_if<Parentage>(&request.claim))
+    ASPEN_CO_CHECK(co_await check_parentage(cx, services, caller.ticket, *parentage));
 
   Attestation made{self.network, subject_of(services, name, stored), request.claim, cx.env().wall_now(),
                    self.chain};

@@ -18,41 +18,44 @@ Result<> mark_signed(const std::string& name, Record& record, rt::Env& env) {
   return {};
 }
 
-void Signer::claim_tenure(std::function<void()> on_stored) {
+void Signer::claim_assignment(std::function<void()> on_stored) {
   if (!from_.record.policy.is_signed() || std::exchange(claimed_, true)) return;
-  Tenure tenure{.epoch = owner_.epoch, .host = owner_.host, .first = core_.inbox.processed() + 1};
-  if (!ASPEN_MUTANT("daemon-tenure-omits-undelivered")) {
+  Assignment assignment{.epoch = owner_.epoch, .host = owner_.host, .first = core_.inbox.processed() + 1};
+  if (!ASPEN_MUTANT("daemon-assignment-omits-undelivered")) {
     for (const auto& [queue, outputs] : core_.outputs.queues())
-      tenure.first = std::min(tenure.first, cause_of(outputs.front()).position);
+      assignment.first = std::min(assignment.first, cause_of(outputs.front()).position);
   }
   inherited_ = core_.inbox.accepted();
   // An earlier host may have been ahead of a volatile daemon's log, or of a replay that an exit ended.
   if (instance_.stage() >= Instance::Stage::serving && !from_.record.settings.is_volatile)
-    tenure.inherited = inherited_;
+    assignment.inherited = inherited_;
 
-  launch("daemon tenure", [this, tenure, on_stored = std::move(on_stored)](rt::Cx& cx) -> rt::Task<Result<>> {
-    const Result<Attestation> attested = co_await get_attested(cx, services_, name_, {from_.life, tenure});
-    if (!attested && attested.error().code == Code::NOT_FOUND) co_return fail(kFenced, "{}", kDisowned);
-    ASPEN_CO_CHECK(attested);
-    ASPEN_CO_CHECK(co_await storage_.put_attestation(cx, owner_, *attested));
-    tenure_ = attested->digest();
-    on_stored();
-    changed_.notify_all();
-    co_return Result<>();
-  });
+  launch("daemon assignment",
+         [this, assignment, on_stored = std::move(on_stored)](rt::Cx& cx) -> rt::Task<Result<>> {
+           const Result<Attestation> attested =
+               co_await get_attested(cx, services_, name_, {from_.life, assignment});
+           if (!attested && attested.error().code == Code::NOT_FOUND)
+             co_return fail(kFenced, "{}", kDisowned);
+           ASPEN_CO_CHECK(attested);
+           ASPEN_CO_CHECK(co_await storage_.put_attestation(cx, owner_, *attested));
+           assignment_ = attested->digest();
+           on_stored();
+           changed_.notify_all();
+           co_return Result<>();
+         });
 }
 
 std::vector<Bytes> Signer::seal(const std::list<Output>& outputs, size_t count) const {
-  if (tenure_.empty()) return {};
+  if (assignment_.empty()) return {};
   std::vector<Cause> causes;
   for (auto it = outputs.begin(); causes.size() < count; ++it) causes.push_back(cause_of(*it));
-  return seal_causes(services_.node.identity.key, tenure_, std::move(causes));
+  return seal_causes(services_.node.identity.key, assignment_, std::move(causes));
 }
 
 std::optional<Summary> Signer::summary() const {
   // Until the replay has ended, earlier hosts have made more outputs than this one.
-  if (tenure_.empty() || (core_.inbox.processed() < inherited_ && !instance_.leaving())) return {};
-  Summary made{tenure_, core_.outputs.heads()};
+  if (assignment_.empty() || (core_.inbox.processed() < inherited_ && !instance_.leaving())) return {};
+  Summary made{assignment_, core_.outputs.heads()};
   made.signature = sign_digest(services_.node.identity.key, made.digest());
   return made;
 }

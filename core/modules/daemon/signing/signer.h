@@ -1,5 +1,5 @@
-// Gets the tenure of a signed daemon's Instance, and signs with it. Outputs wait for the tenure; events do
-// not.
+// Gets the assignment of a signed daemon's Instance, and signs with it. Outputs wait for the assignment;
+// events do not.
 #pragma once
 
 #include "core/modules/daemon/instance_part.h"
@@ -14,17 +14,17 @@ class Signer : InstancePart {
   explicit Signer(Instance& instance) : InstancePart(instance) {}
 
   // Only the first call has an effect.
-  void claim_tenure(std::function<void()> on_stored);
-  bool awaits_tenure() const { return tenure_.empty() && from_.record.policy.is_signed(); }
+  void claim_assignment(std::function<void()> on_stored);
+  bool awaits_assignment() const { return assignment_.empty() && from_.record.policy.is_signed(); }
   // For the first `count` outputs. Empty unless the daemon is signed.
   std::vector<Bytes> seal(const std::list<Output>& outputs, size_t count) const;
-  // None unless it has its tenure and has replayed its log.
+  // None unless it has its assignment and has replayed its log.
   std::optional<Summary> summary() const;
 
  private:
   bool claimed_ = false;
   uint64_t inherited_ = 0;  // the end of the log at that time
-  Bytes tenure_;            // its digest, once it is stored
+  Bytes assignment_;        // its digest, once it is stored
 };
 
 }  // namespace aspen::daemon

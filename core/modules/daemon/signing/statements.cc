@@ -50,11 +50,12 @@ Bytes Summary::digest() const {
 Bytes Seal::digest(Bytes output_hash) const {
   Bytes root = std::move(output_hash);
   for (const Bytes& sibling : path) root = tree_node(root, sibling);
-  return hash_bytes("aspen/daemon-seal/1", {tenure, root});
+  return hash_bytes("aspen/daemon-seal/1", {assignment, root});
 }
 
-std::vector<Seal> make_seals(const crypto::KeyPair& host, const Bytes& tenure, std::vector<Bytes> hashes) {
-  std::vector<Seal> seals(hashes.size(), Seal{tenure});
+std::vector<Seal> make_seals(const crypto::KeyPair& host, const Bytes& assignment,
+                             std::vector<Bytes> hashes) {
+  std::vector<Seal> seals(hashes.size(), Seal{assignment});
   for (unsigned level = 0; hashes.size() > 1; ++level) {
     for (size_t i = 0; i < seals.size(); ++i) {
       if (const size_t sibling = (i >> level) ^ 1U; sibling < hashes.size())
@@ -64,7 +65,7 @@ std::vector<Seal> make_seals(const crypto::KeyPair& host, const Bytes& tenure, s
       hashes[i / 2] = i + 1 < hashes.size() ? tree_node(hashes[i], hashes[i + 1]) : hashes[i];
     hashes.resize((hashes.size() + 1) / 2);
   }
-  const Bytes signature = sign_digest(host, Seal{tenure}.digest(hashes[0]));
+  const Bytes signature = sign_digest(host, Seal{assignment}.digest(hashes[0]));
   for (Seal& seal : seals) seal.signature = signature;
   return seals;
 }

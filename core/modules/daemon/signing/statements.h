@@ -1,6 +1,6 @@
 // What members and hosts sign about a daemon; see docs/reference/wire.md.
 //
-//   network's key --grants--> member --Tenure--> host --Seal--> outputs
+//   network's key --grants--> member --Assignment--> host --Seal--> outputs
 //
 // Each node signs with its own key, so no secret travels with a daemon.
 #pragma once
@@ -32,7 +32,7 @@ struct Subject {
 };
 
 // A host has owned the daemon in an epoch.
-struct Tenure {
+struct Assignment {
   static constexpr uint64_t kKind = 1;
   uint64_t epoch = 0;
   NodeId host = {};
@@ -48,7 +48,7 @@ struct Tenure {
 };
 
 // The daemon began with the state that another one had after an event.
-struct Descent {
+struct Parentage {
   static constexpr uint64_t kKind = 2;
   Subject parent;
   uint64_t position = 0;
@@ -59,7 +59,7 @@ struct Descent {
   }
 };
 
-using Claim = std::variant<Tenure, Descent>;
+using Claim = std::variant<Assignment, Parentage>;
 
 // A claim that a member has checked against the store.
 struct Attestation {
@@ -88,33 +88,33 @@ struct Attestation {
 // A host's signature on one output. It signs the root of a Merkle tree over several, so that they share the
 // cost and each can still be checked alone.
 struct Seal {
-  Bytes tenure = {};             // the digest of the host's Attestation
+  Bytes assignment = {};         // the digest of the host's Attestation
   std::vector<Bytes> path = {};  // the siblings, from the output's hash up
   Bytes signature = {};          // of digest()
 
   Bytes digest(Bytes output_hash) const;
 
   static void fields(auto& self, auto& field) {
-    field("tenure", self.tenure, kHashField);
+    field("assignment", self.assignment, kHashField);
     field("path", self.path, {.max = kHashField.max, .count = kSealDepthMax});
     field("signature", self.signature, kSignatureField);
   }
 };
 
 // One for each hash. Requires: 1 to kSealedOutputsMax of them.
-std::vector<Seal> make_seals(const crypto::KeyPair& host, const Bytes& tenure, std::vector<Bytes> hashes);
+std::vector<Seal> make_seals(const crypto::KeyPair& host, const Bytes& assignment, std::vector<Bytes> hashes);
 
 // The latest output to each target. It shows whether a history has been cut short.
 struct Summary {
   static constexpr uint64_t kKind = 14;  // as a row
-  Bytes tenure = {};
+  Bytes assignment = {};
   std::vector<ChainHead> heads = {};
   Bytes signature = {};  // the host's, of digest()
 
   Bytes digest() const;
 
   static void fields(auto& self, auto& field) {
-    field("tenure", self.tenure, kHashField);
+    field("assignment", self.assignment, kHashField);
     field("heads", self.heads, {.count = kChainsMax});
     field("signature", self.signature, kSignatureField);
   }
@@ -127,7 +127,7 @@ struct Certificate {
   std::optional<Summary> summary = {};
 
   static void fields(auto& self, auto& field) {
-    field("attestations", self.attestations, {.count = kTenuresMax + 1});
+    field("attestations", self.attestations, {.count = kAssignmentsMax + 1});
     field("summary", self.summary);
   }
 };

@@ -10,16 +10,16 @@ namespace {
 constexpr const char* kPartialHint = "to check only a part of a history, use `partial`";
 constexpr size_t kOutputsPerTurn = 16;
 
-const Tenure& tenure_of(const Attestation& attested) {
-  return std::get<Tenure>(attested.claim);
+const Assignment& assignment_of(const Attestation& attested) {
+  return std::get<Assignment>(attested.claim);
 }
 
 }  // namespace
 
 auto Verifier::successors(const Attestation& attested) const {
-  const auto& tenures = histories_.at(attested.subject).tenures;
-  return std::ranges::subrange(tenures.upper_bound({attested.network, tenure_of(attested).epoch}),
-                               tenures.upper_bound({attested.network, UINT64_MAX}));
+  const auto& assignments = histories_.at(attested.subject).assignments;
+  return std::ranges::subrange(assignments.upper_bound({attested.network, assignment_of(attested).epoch}),
+                               assignments.upper_bound({attested.network, UINT64_MAX}));
 }
 
 std::string Verifier::name_of(size_t output) const {
@@ -29,43 +29,43 @@ std::string Verifier::name_of(size_t output) const {
 }
 
 Result<> Verifier::add_attestation(const Attestation& attestation) {
-  const auto* tenure = std::get_if<Tenure>(&attestation.claim);
+  const auto* assignment = std::get_if<Assignment>(&attestation.claim);
   if (networks_.contains(attestation.network)) {
     if (!attestation.is_authentic()) {
       return fail(Code::CORRUPT,
                   "the certificate of daemon {:?} is forged: no member of the network signed {}",
                   attestation.subject.name,
-                  tenure != nullptr ? fmt::format("epoch {}", tenure->epoch) : "its parent");
+                  assignment != nullptr ? fmt::format("epoch {}", assignment->epoch) : "its parent");
     }
     History& history = histories_[attestation.subject];
-    if (tenure != nullptr) {
-      history.tenures[{attestation.network, tenure->epoch}] = *tenure;
+    if (assignment != nullptr) {
+      history.assignments[{attestation.network, assignment->epoch}] = *assignment;
     } else {
-      history.descent = std::get<Descent>(attestation.claim);
+      history.parentage = std::get<Parentage>(attestation.claim);
     }
   }
-  if (tenure != nullptr) tenures_[attestation.digest()] = attestation;
+  if (assignment != nullptr) assignments_[attestation.digest()] = attestation;
   return {};
 }
 
 Result<> Verifier::add_summary(const Summary& summary) {
-  const auto found = tenures_.find(summary.tenure);
-  if (found == tenures_.end() ||
-      !crypto::verify(tenure_of(found->second).host, summary.digest(), summary.signature))
+  const auto found = assignments_.find(summary.assignment);
+  if (found == assignments_.end() ||
+      !crypto::verify(assignment_of(found->second).host, summary.digest(), summary.signature))
     return fail(Code::CORRUPT, "a certificate is forged: no host signed its list of the last outputs");
   if (networks_.contains(found->second.network))
     histories_.at(found->second.subject).summaries.push_back(summary);
   return {};
 }
 
-std::string Verifier::fault_of_tenure(const Attestation& attested, uint64_t position) const {
-  const Tenure& tenure = tenure_of(attested);
-  if (position < tenure.first)
-    return fmt::format("is forged: node {} became the host only later", tenure.host.to_string());
+std::string Verifier::fault_of_assignment(const Attestation& attested, uint64_t position) const {
+  const Assignment& assignment = assignment_of(attested);
+  if (position < assignment.first)
+    return fmt::format("is forged: node {} became the host only later", assignment.host.to_string());
   for (const auto& [epoch, next] : successors(attested)) {
     if (!next.inherited) continue;
     if (position <= *next.inherited || ASPEN_MUTANT("daemon-former-host-signs")) break;
-    return fmt::format("is forged: node {} was the host only up to event {}", tenure.host.to_string(),
+    return fmt::format("is forged: node {} was the host only up to event {}", assignment.host.to_string(),
                        *next.inherited);
   }
   return {};
@@ -73,8 +73,8 @@ std::string Verifier::fault_of_tenure(const Attestation& attested, uint64_t posi
 
 std::string Verifier::fault_of_seal(const Cause& cause) {
   if (!cause.seal) return "is not signed";
-  const auto found = tenures_.find(cause.seal->tenure);
-  if (found == tenures_.end())
+  const auto found = assignments_.find(cause.seal->assignment);
+  if (found == assignments_.end())
     return "is forged, or its host is in no certificate; add the daemon's current one";
   const Attestation& attested = found->second;
   if (!networks_.contains(attested.network))
@@ -83,11 +83,11 @@ std::string Verifier::fault_of_seal(const Cause& cause) {
     return "is forged: it was signed for another daemon";
   const Bytes digest = cause.seal->digest(cause.hash);
   if (Bytes sealed = digest + cause.seal->signature; !good_seals_.contains(sealed)) {
-    if (!crypto::verify(tenure_of(attested).host, digest, cause.seal->signature))
+    if (!crypto::verify(assignment_of(attested).host, digest, cause.seal->signature))
       return "is forged: its host did not sign it";
     good_seals_.insert(std::move(sealed));
   }
-  return fault_of_tenure(attested, cause.position);
+  return fault_of_assignment(attested, cause.position);
 }
 
 Result<> Verifier::add_output(BytesView encoded_cause, BytesView data) {
@@ -101,18 +101,18 @@ Result<> Verifier::add_output(BytesView encoded_cause, BytesView data) {
   if (const std::string fault = fault_of_seal(*cause); !fault.empty())
     return fail(Code::CORRUPT, "{} {}", name_of(index), fault);
 
-  const Attestation& attested = tenures_.at(cause->seal->tenure);
+  const Attestation& attested = assignments_.at(cause->seal->assignment);
   History& history = histories_.at(attested.subject);
   if (const auto [first, is_new] = history.outputs.emplace(link.hash, index); !is_new)
     return fail(Code::CORRUPT, "{} repeats output {}", name_of(index), first->second);
   history.chains[cause->to].push_back(index);
   link.identity = attested.subject.identity();
   link.store = attested.subject.store;
-  link.host = tenure_of(attested).host;
-  link.epoch = tenure_of(attested).epoch;
-  if (history.descent) {
-    link.forked_from = history.descent->parent.identity();
-    link.forked_at = history.descent->position;
+  link.host = assignment_of(attested).host;
+  link.epoch = assignment_of(attested).epoch;
+  if (history.parentage) {
+    link.forked_from = history.parentage->parent.identity();
+    link.forked_at = history.parentage->position;
   }
   return {};
 }
@@ -142,9 +142,9 @@ Result<> Verifier::check_ends(const Subject& subject, const History& history) co
   std::set<std::pair<NodeId, uint64_t>> last_hosts;  // with their epochs
   std::set<std::string> ends;
   for (const Summary& summary : history.summaries) {
-    const Attestation& attested = tenures_.at(summary.tenure);
+    const Attestation& attested = assignments_.at(summary.assignment);
     if (!successors(attested).empty()) continue;
-    last_hosts.emplace(tenure_of(attested).host, tenure_of(attested).epoch);
+    last_hosts.emplace(assignment_of(attested).host, assignment_of(attested).epoch);
     for (const ChainHead& head : summary.heads) ends.insert(hash_text(head.hash));
   }
   if (last_hosts.empty()) {

@@ -25,8 +25,8 @@ class Verifier {
 
  private:
   struct History {
-    std::map<std::pair<NetworkId, uint64_t>, Tenure> tenures;  // by epoch
-    std::optional<Descent> descent;
+    std::map<std::pair<NetworkId, uint64_t>, Assignment> assignments;  // by epoch
+    std::optional<Parentage> parentage;
     std::vector<Summary> summaries;
     std::map<std::string, size_t> outputs;  // indexes of links_, by hash
     std::map<Destination, std::vector<size_t>> chains;
@@ -34,7 +34,7 @@ class Verifier {
 
   // These two return what is wrong, or nothing.
   std::string fault_of_seal(const Cause& cause);
-  std::string fault_of_tenure(const Attestation& attested, uint64_t position) const;
+  std::string fault_of_assignment(const Attestation& attested, uint64_t position) const;
   Result<> check_chain(const History& history, const std::vector<size_t>& chain, bool partial) const;
   Result<> check_ends(const Subject& subject, const History& history) const;
   // Those that followed in the same network.
@@ -42,7 +42,7 @@ class Verifier {
   std::string name_of(size_t output) const;
 
   std::set<NetworkId> networks_;
-  std::map<Bytes, Attestation> tenures_;  // by digest; also those of other networks, which are unchecked
+  std::map<Bytes, Attestation> assignments_;  // by digest; also those of other networks, which are unchecked
   std::map<Subject, History> histories_;
   std::set<Bytes> good_seals_;
   std::vector<SignedLink> links_;

@@ -15,11 +15,11 @@ class SignedHistory : public testing::Test {
     return crypto::KeyPair::from_seed({seed});
   }
 
-  Bytes begin_tenure(uint64_t inherited) {
+  Bytes begin_assignment(uint64_t inherited) {
     const crypto::Grant grant =
         crypto::issue(root_.id(), {}, root_, {.subject = host_.id(), .roles = crypto::kRolesAll}).value();
-    const Tenure tenure{certificate_.attestations.size() + 1, host_.id(), inherited + 1, inherited};
-    Attestation made{root_.id(), {"", name_, UINT64_MAX}, tenure, 0, {grant}};
+    const Assignment assignment{certificate_.attestations.size() + 1, host_.id(), inherited + 1, inherited};
+    Attestation made{root_.id(), {"", name_, UINT64_MAX}, assignment, 0, {grant}};
     made.signature = sign_digest(host_, made.digest());
     certificate_.attestations.push_back(made);
     return made.digest();
@@ -33,10 +33,10 @@ class SignedHistory : public testing::Test {
       outputs.add({name_, UINT64_MAX, position, UINT64_MAX, {true, name_}, "", Bytes(32, 'p')}, "data", 0);
       made.push_back(codec::decode<Cause>(outputs.queues().at("").back().cause, "cause").value());
     }
-    Summary end{begin_tenure(0), outputs.heads()};
+    Summary end{begin_assignment(0), outputs.heads()};
     end.signature = sign_digest(host_, end.digest());
     certificate_.summary = end;
-    causes_ = seal_causes(host_, end.tenure, made);
+    causes_ = seal_causes(host_, end.assignment, made);
   }
 
   Result<std::vector<SignedLink>> check(const std::vector<Bytes>& causes, bool partial) const {
@@ -107,7 +107,7 @@ TEST_F(SignedHistory, EachChangedByteIsRefused) {
 
 TEST_F(SignedHistory, AFormerHostSignsNoLaterEvent) {
   make_history(3);
-  begin_tenure(2);
+  begin_assignment(2);
   EXPECT_THAT(verdict(causes_, true), testing::ContainsRegex("^output 2 .* only up to event 2"));
 }
 

@@ -24,6 +24,8 @@ enum class CommandKind : uint8_t {
   handle = 15,     // Run::issue makes it a `wait`
   condition = 16,  // and this a `sleep`
 };
+// When the code issued a command: in its turn; outside one (a stray), because something else than the flow
+// had woken its task; or like that, and while another command was open.
 enum class Timing : uint8_t { turn = 0, stray = 1, race = 2 };
 enum class Change : uint8_t {
   withdraw = 1,
@@ -86,7 +88,7 @@ struct Command {
     return kind == CommandKind::close_signals ? board::EntryKind::send : static_cast<board::EntryKind>(kind);
   }
   // A replay may sleep without issuing it, or issue it where the recorded run did not.
-  bool is_loose() const {
+  bool is_optional() const {
     return (kind == CommandKind::sleep || kind == CommandKind::deadline) && !name.empty();
   }
   // A wait that ends at once.

@@ -120,7 +120,7 @@ void OpenCommands::store(Issued& one, uint32_t turn) {
               .turn = turn,
               .branch = command.timing != Timing::turn ? command.branch + 1 : 0,
               .delay = command.duration,
-              .status = command.is_loose() ? 1U : 0U};
+              .status = command.is_optional() ? 1U : 0U};
   if (kind == CommandKind::step) entry.value.data = one.digest();
   if (starts || kind == CommandKind::call || kind == CommandKind::send) entry.text = one.digest();
   if (kind == CommandKind::defer) entry.debt = board::Debt::add;

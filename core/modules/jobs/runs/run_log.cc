@@ -179,7 +179,7 @@ void RunLog::note(const Entry& entry, uint64_t position) {
     own.has_strays = own.has_strays || entry.branch != 0;
     record.digest = entry.kind == EntryKind::step ? entry.value.data : entry.text;
     record.duration = entry.delay;
-    record.loose = entry.status != 0;
+    record.optional = entry.status != 0;
     if (entry.kind != EntryKind::deadline) ++steps_;
   } else if (entry.is_event()) {
     record.last_event = own.events.size();

@@ -30,7 +30,7 @@ struct Record {
   std::optional<size_t> last_event = {};  // an index into its scope's events
   bool reopened = false;                  // that event no longer counts
   bool fatal = false;                     // a retry of the job reopens it
-  bool loose = false;                     // see Command::is_loose
+  bool optional = false;                  // see Command::is_optional
   uint32_t renewals = 0;                  // how often a retry has reopened a child or a call
   bool renews = false;                    // and it has not begun again since
 

@@ -7,7 +7,7 @@ namespace aspen::jobs {
 
 void Turns::end(bool failed, uint64_t cause) {
   if (ended_) return;
-  if (!failed) pass_loose_sleeps(false);
+  if (!failed) pass_optional_sleeps(false);
   ended_ = true;
   failed_ = failed;
   immediate_.clear();

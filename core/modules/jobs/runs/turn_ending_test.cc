@@ -132,7 +132,7 @@ TEST_F(EndingTest, StepsThatSwapTheirArgumentsPauseBeforeASecondEffect) {
   EXPECT_THAT(turns_->problem(), testing::HasSubstr("has the arguments of an earlier one"));
 }
 
-TEST_F(EndingTest, ALooseSleepMayBeMissingInTheReplayOrInTheLog) {
+TEST_F(EndingTest, AnOptionalSleepMayBeMissingInTheReplayOrInTheLog) {
   for (const bool is_recorded : {true, false}) {
     rows_.clear();
     begin();
@@ -154,7 +154,7 @@ TEST_F(EndingTest, ALooseSleepMayBeMissingInTheReplayOrInTheLog) {
   }
 }
 
-TEST_F(EndingTest, ALooseSleepBesideAStepMayChangeItsKind) {
+TEST_F(EndingTest, AnOptionalSleepBesideAStepMayChangeItsKind) {
   for (const CommandKind kind : {CommandKind::sleep, CommandKind::deadline}) {
     begin();
     issue({.kind = CommandKind::wait, .name = "x"});

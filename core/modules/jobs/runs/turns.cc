@@ -85,9 +85,9 @@ void Turns::issue(Command command, const Result<>& valid) {
   if (!scope_name_.empty() || (command.kind != CommandKind::step && command.kind != CommandKind::child))
     command.compensable = false;
   const CommandKind kind = command.kind;
-  const bool is_recorded = !command.is_loose() || place_loose_sleep(command);
-  if (!command.is_loose() && kind != CommandKind::deadline && kind != CommandKind::version)
-    pass_loose_sleeps(command.timing == Timing::stray && kind != CommandKind::sleep);
+  const bool is_recorded = !command.is_optional() || place_optional_sleep(command);
+  if (!command.is_optional() && kind != CommandKind::deadline && kind != CommandKind::version)
+    pass_optional_sleeps(command.timing == Timing::stray && kind != CommandKind::sleep);
   const std::string name = command.key_name();
   Issued& one = open_commands_.add(std::move(command));
   if (!valid || !is_recorded) {
@@ -185,7 +185,7 @@ void Turns::check_swap(const Issued& one) {
 // Timers have no names, so two of one turn that change places would get each other's deadlines.
 void Turns::check_timer_swap(const Issued& one) {
   const Record& record = *one.record;
-  if (record.kind != EntryKind::sleep || record.loose || record.duration == one.command.duration ||
+  if (record.kind != EntryKind::sleep || record.optional || record.duration == one.command.duration ||
       options_.reviews || !options_.rules.strict || ASPEN_MUTANT("run-swaps-timers"))
     return;
   const std::string timers = fmt::format("{} {}", board::kSleepName, record.turn);

@@ -137,12 +137,12 @@ class Turns {
     return busy_turns_.upper_bound(*one.record->last_event) != busy_turns_.end();
   }
 
-  // In loose_sleeps.cc.
+  // In optional_sleeps.cc.
   // False if the recorded run slept here without a command. It may change the command's kind.
-  bool place_loose_sleep(Command& command);
+  bool place_optional_sleep(Command& command);
   // Counts a recorded sleep as done if the function has gone on without it. With `slept`, also one that is
-  // not loose.
-  void pass_loose_sleeps(bool slept);
+  // not optional.
+  void pass_optional_sleeps(bool slept);
   const Record* due_record(std::string_view name);
 
   Action answer_version(Issued& one);

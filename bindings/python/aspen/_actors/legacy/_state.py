@@ -19,7 +19,7 @@ from .._transient import transient_fields
 from .._unknown_fields import UnknownFields
 from ._class_code import class_defaults
 from ._derived import Derivations
-from ._graft import Sources
+from ._field_merger import Sources
 from ._state_rules import StateRules
 from ._state_writer import StateWriter
 

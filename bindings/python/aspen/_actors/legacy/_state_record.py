@@ -18,7 +18,7 @@ from .._state_check import ABSENT, REFUSAL, encoded
 from .._state_proof import PROOF_DEPTH_MAX, UnprovenError
 from .._unknown_fields import UnknownFields, collecting
 from ._class_code import has_hooks, parts, used_names
-from ._graft import Graft
+from ._field_merger import FieldMerger
 from ._record_proof import RecordProvers
 from ._state import JsonFormat, Loaded, refuse_transient
 from ._state_reader import StateReader
@@ -206,9 +206,9 @@ class RecordFormat(JsonFormat):
         before, sources = loaded.written
         writer.sources = {}
         plain = writer.write_storable(loaded.instance)
-        graft = Graft(loaded.nested, sources, writer.sources)
-        graft.add(before, plain)
-        for outcome, found in ("inherits", graft.guessed), ("does not get", graft.lost()):
+        merger = FieldMerger(loaded.nested, sources, writer.sources)
+        merger.add(before, plain)
+        for outcome, found in ("inherits", merger.guessed), ("does not get", merger.lost()):
             for record, name in sorted(found):
                 self._rules.warn_of_replacement(record, outcome, name)
         return plain

@@ -13,7 +13,7 @@ from ..._payload._faults import MismatchError
 from .._attributes import Layout, attributes, layout_of, loses_zone
 from .._state_check import ABSENT, are_one_instant, deleted
 from .._state_proof import PROOF_DEPTH_MAX
-from ._graft import Sources
+from ._field_merger import Sources
 from ._state_reader import takes_attributes
 
 #: A record's class, and the name of an attribute.

@@ -9,7 +9,7 @@
 /** @type {(losers: Interest[] | undefined) => Interest[]} without those that were awaited again */
 const stillLost = (losers = []) => losers.filter(({ isLeft }) => isLeft);
 
-class Descent {
+class SuspectWaits {
   /** @type {WeakMap<Command, Interest[]>} the losers to which each may belong */
   #losers = new WeakMap();
   /** @type {Interest[]} those of the command that began this turn */
@@ -51,4 +51,4 @@ class Descent {
   }
 }
 
-module.exports = { Descent };
+module.exports = { SuspectWaits };

@@ -13,21 +13,21 @@ const Record* Turns::due_record(std::string_view name) {
   return is_due ? &found->second : nullptr;
 }
 
-bool Turns::place_loose_sleep(Command& command) {
+bool Turns::place_optional_sleep(Command& command) {
   if (!is_missing() || due_record(command.key_name()) != nullptr) return true;
   // Beside other commands, a short one is a deadline.
   const bool is_long = command.kind == CommandKind::sleep;
   const Record* other = due_record(is_long ? board::kDeadlineName : board::kSleepName);
-  if (other == nullptr || !other->loose) return !is_long || open_commands_.has_open();
+  if (other == nullptr || !other->optional) return !is_long || open_commands_.has_open();
   command.kind = is_long ? CommandKind::deadline : CommandKind::sleep;
   return true;
 }
 
-void Turns::pass_loose_sleeps(bool slept) {
+void Turns::pass_optional_sleeps(bool slept) {
   if (!options_.rules.strict && !options_.reviews) return;
   while (is_missing() && !open_commands_.has_open()) {
     const Record* sleep = due_record(board::kSleepName);
-    if (sleep == nullptr || !(sleep->loose || slept) ||
+    if (sleep == nullptr || !(sleep->optional || slept) ||
         sleep->last_event.value_or(scope_.events.size()) != turn_)
       return;
     const std::string key =

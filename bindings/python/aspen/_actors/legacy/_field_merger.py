@@ -11,7 +11,7 @@ from .._unknown_fields import UnknownFields
 Sources = dict[int, tuple[object, object]]
 
 
-class Graft:
+class FieldMerger:
     """Adds unknown fields to the JSON of one save, by pairing its parts with the JSON of the loaded state."""
 
     def __init__(self, unknown: UnknownFields, before: Sources, after: Sources) -> None:
