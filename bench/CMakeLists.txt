@@ -35,7 +35,7 @@ endif()
 add_executable(groups_bench cpp/groups_bench.cc)
 target_link_libraries(groups_bench PRIVATE aspen_node nlohmann_json::nlohmann_json)
 
-# bench/network/networking.py runs it.
+# bench/transport/networking.py runs it.
 add_executable(find_bench cpp/find_bench.cc)
 target_link_libraries(find_bench PRIVATE aspen_mesh)
 

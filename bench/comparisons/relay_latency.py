@@ -1,4 +1,4 @@
-"""The latency of a relayed call beside that of a direct one, for bench/network/networking.py.
+"""The latency of a relayed call beside that of a direct one, for bench/transport/networking.py.
 
 A caller and a provider, each a storeless node in a process of its own, exchange 32-byte calls one at a time on
 loopback. A third process is the member and the relay. For the relayed figure both nodes advertise a port that

@@ -1,4 +1,4 @@
-// Times queries of the mesh's index over synthetic records, for bench/network/networking.py.
+// Times queries of the mesh's index over synthetic records, for bench/transport/networking.py.
 //
 // usage: find_bench ROUNDS RECORDS...     prints {"RECORDS": {"QUERY": [nanoseconds, matches]}}
 #include <fmt/ranges.h>

@@ -252,7 +252,7 @@ class CoverageTest(unittest.TestCase):
             for reasons, status in (("", 1), ('unbound.all = "Only for C."', 0)):
                 with (
                     mock.patch("apigen.description.load", return_value=parse(DESCRIPTION + reasons)),
-                    mock.patch("generated.main", return_value=0),
+                    mock.patch("apigen.generated.main", return_value=0),
                     mock.patch("sys.argv", ["gen_api", *arguments]),
                     contextlib.redirect_stderr(io.StringIO()) as errors,
                 ):

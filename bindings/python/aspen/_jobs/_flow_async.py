@@ -410,7 +410,9 @@ class AsyncWorkflow(FlowBase):
         super()._cancel()
         if hasattr(self, "_routine"):  # a step may hang, and only a turn says when to stop it
             with suppress(RuntimeError):  # the loop has closed
-                self._event_loop.call_soon_threadsafe(lambda: None if self._in_own_turn else self._routine.end_fast_path())
+                self._event_loop.call_soon_threadsafe(
+                    lambda: None if self._in_own_turn else self._routine.end_fast_path()
+                )
 
     async def _result_of(self, command: Command) -> Any:
         await self._routine.wait(command)

@@ -7,7 +7,7 @@
 namespace aspen::coord::board {
 namespace {
 
-constexpr uint32_t kErasedPerScan = 500;
+constexpr uint32_t kSchedulesPerScan = 500;
 
 // An interval keeps the phase of `tick`. Requires: tick <= time.
 WallNs tick_after(const SetSchedule& plan, WallNs tick, WallNs time) {
@@ -131,7 +131,7 @@ Result<> Schedules::fire_schedule(const std::string& name) {
 Result<> Schedules::erase_schedules() {
   if (state_.schedules == 0) return {};
   const Bytes prefix = schedule_key(tables_.kind, {});
-  ASPEN_TRY(const auto rows, object_.scan(prefix, prefix_end(prefix), kErasedPerScan));
+  ASPEN_TRY(const auto rows, object_.scan(prefix, prefix_end(prefix), kSchedulesPerScan));
   for (const kv::KeyRecord& row : rows) ASPEN_CHECK(run(RemoveSchedule{row.key.substr(prefix.size())}));
   return {};
 }
