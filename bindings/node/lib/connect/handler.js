@@ -12,6 +12,7 @@ const { toConnectError, toHeaders, toMetadata, toStatusError, toTrailers } = req
 /** @import { Message } from '@bufbuild/protobuf' */
 /** @import { ContextKey, HandlerContext, MethodImplSpec } from '@connectrpc/connect' */
 /** @import * as aspen from '../index.js' */
+/** @import { CallContext } from '../rpc/rpc_context.js' */
 /** @import { Call, ServerOptions } from './index.js' */
 /** @import { Wire } from './messages.js' */
 
@@ -54,9 +55,8 @@ class Exchange {
     if ((timeoutMs() ?? 0) > maxTimeoutMs) {
       throw new ConnectError(`the timeout is over the server's limit of ${maxTimeoutMs} ms`, Code.InvalidArgument);
     }
-    if (call.signal.aborted) this.#cancel();
+    /** @type {CallContext} */ (call)._onAbort(this.#cancel);
     if (shutdownSignal?.aborted) this.#shutDown();
-    call.signal.addEventListener('abort', this.#cancel);
     shutdownSignal?.addEventListener('abort', this.#shutDown);
     return {
       method, service: method.parent, url, timeoutMs, protocolName: 'grpc', requestMethod: 'POST',
@@ -98,7 +98,6 @@ class Exchange {
   /** @param {unknown} [reason] */
   end(reason = ENDED) {
     this.#options.shutdownSignal?.removeEventListener('abort', this.#shutDown);
-    this.#call.signal.removeEventListener('abort', this.#cancel);
     this.#controller.abort(reason);
   }
 }

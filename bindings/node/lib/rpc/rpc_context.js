@@ -10,6 +10,9 @@ const { headerList, invoke } = require('../base/operation.js');
 
 class RunningCall {
   controller = new AbortController();
+  aborted = false;
+  /** @type {(() => void)[] | undefined} */
+  listeners;
   /** Whether the reply's headers or a part were sent. */
   begun = false;
   /** Whether the handler has returned a stream of parts. */
@@ -29,6 +32,12 @@ class RunningCall {
 
   get timeLeftMs() {
     return Math.max(0, this.#deadline - performance.now());
+  }
+
+  abort() {
+    this.aborted = true;
+    for (const listener of this.listeners?.splice(0) ?? []) listener();
+    this.controller.abort();
   }
 }
 
@@ -50,6 +59,15 @@ class CallContext {
   // A getter, because Node.js creates the signal on first use and most handlers never look.
   get signal() {
     return this.#call.controller.signal;
+  }
+
+  /**
+   * Like a listener of `signal`, but without the cost of creating that. It runs at once after an abort.
+   * @param {() => void} listener
+   */
+  _onAbort(listener) {
+    if (this.#call.aborted) listener();
+    else (this.#call.listeners ??= []).push(listener);
   }
 
   get timeLeftMs() {

@@ -90,7 +90,7 @@ class Service {
   /** @param {bigint} call */
   #cancel(call) {
     const running = this.#calls.get(call);
-    running?.controller.abort();
+    running?.abort();
     if (running?.generating) this.#abandon(call);
     this.#forget(call);
   }
@@ -185,7 +185,7 @@ class Service {
       }
     } catch (error) {
       this.#fail(request, running, error, started);
-      running.controller.abort();  // releases what the handler tied to its signal
+      running.abort();  // releases what the handler tied to its signal
     } finally {
       this.#forget(call);
     }
