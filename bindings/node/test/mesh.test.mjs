@@ -83,7 +83,7 @@ for (const [ending, expected] of [
       let hung = 0;
       const hang = () => forever(++hung);
       const service = await node.serve('s', { hang });
-      const host = await node.daemons.register('k', class extends Counter { process = hang; });
+      const host = await node.daemons.register('k', class extends Counter { process = hang; }, { version: 1 });
       const stop = new AbortController();
       const options = { signal: stop.signal, timeoutMs: 60_000 };
       Promise.allSettled([(await node.daemons.spawn('k', 'd')).call('1', options), node.call('s.hang', 1, options)]);
