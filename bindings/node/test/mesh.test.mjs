@@ -71,7 +71,8 @@ test('a killed process fails its calls, and its daemon restarts elsewhere', asyn
 for (const [ending, expected] of [
   ['await node.close()', { code: 0, signal: null }],
   ['service.close(); host.close(); stop.abort()', { code: 0, signal: null }],
-  ['process.exit(3)', { code: 3, signal: null }],
+  ['process.exit(3)', { code: 3, signal: null,
+    out: 'aspen: daemon "d" was not saved at exit: a daemon\'s method had not finished; await node.close() before exiting\n' }],
   ["process.kill(process.pid, 'SIGINT')", { code: null, signal: 'SIGINT' }],
 ]) {
   test(`a program with hung handlers ends after ${ending}`, async (t) => {
@@ -88,6 +89,6 @@ for (const [ending, expected] of [
       const options = { signal: stop.signal, timeoutMs: 60_000 };
       Promise.allSettled([(await node.daemons.spawn('k', 'd')).call('1', options), node.call('s.hang', 1, options)]);
       await until(() => hung === 2, 'the handlers');
-      ${ending}`), { ...expected, out: '' });
+      ${ending}`), { out: '', ...expected });
   });
 }
