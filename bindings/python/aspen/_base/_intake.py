@@ -23,7 +23,7 @@ from ._lifetime import NodeBase
 Submit = Callable[[_native.Queue | None, int], _native.Op]
 
 _LINGER_SECONDS = 0.05  # that a worker without work waits for the next batch itself
-_INTAKES_MAX = 32  # of a node, since each takes two file descriptors
+_OPTIONAL_INTAKES_MAX = 32  # of a node, since each takes two file descriptors
 
 
 class Intake:
@@ -53,6 +53,8 @@ _intakes: weakref.WeakKeyDictionary[NodeBase, weakref.WeakSet[Intake]] = weakref
 class SharedDispatcher(Dispatcher):
     """A dispatcher whose idle workers fetch too. Give its pools `_linger` as their `fetch`."""
 
+    _is_intake_optional = False  # for a sort of which a node may have very many
+
     def __init__(self, node: NodeBase, name: str, handle: Closable, loop: Loop, submit: Submit) -> None:
         super().__init__(node, name, handle, loop)
         self._next = submit
@@ -67,10 +69,11 @@ class SharedDispatcher(Dispatcher):
 
     def run(self) -> None:
         intakes = _intakes.setdefault(self.node._root, weakref.WeakSet())
-        if len(intakes) < _INTAKES_MAX:
+        if not self._is_intake_optional or len(intakes) < _OPTIONAL_INTAKES_MAX:
             with suppress(AspenError, OSError):  # without descriptors, the fetcher does it all
                 self._intake = Intake(self._next)
-                intakes.add(self._intake)
+                if self._is_intake_optional:
+                    intakes.add(self._intake)
         try:
             super().run()
         finally:

@@ -48,6 +48,7 @@ class Server(SharedDispatcher):
     # Set them before it runs.
     inherit_deadline = False
     send_stacks = False
+    _is_intake_optional = True
     _context: contextvars.Context  # of the fetching thread, whichever thread dispatches
 
     def __init__(
