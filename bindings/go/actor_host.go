@@ -26,9 +26,9 @@ type ActorOptions struct {
 	IdleExpiry time.Duration
 	// LossyValues says what happens to a state that would not load as it is: "warn" or "refuse". Empty: as the defaults say.
 	LossyValues string
-	// RetryFor retries a told call that fails, until it is this old.
+	// RetryFor retries a one-way call that fails, until it is this old.
 	RetryFor time.Duration
-	// StrayCalls says which told calls and workflows' calls go to their receiver's partition: "route", "same_kind" or
+	// StrayCalls says which one-way calls and workflows' calls go to their receiver's partition: "route", "same_kind" or
 	// "stay". Empty: as the defaults say.
 	StrayCalls string
 

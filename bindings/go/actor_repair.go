@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// An ActorDeadLetter is a told call or a timer that has failed.
+// An ActorDeadLetter is a one-way call or a timer that has failed.
 type ActorDeadLetter struct {
 	Name      string // KIND/ID#NUMBER
 	Kind      string
 	ID        string // of the actor that was to run it
 	Method    string
 	Arguments []byte // as they were sent, usually a JSON array; empty for a ticket that has only admin
-	Timer     string // empty for a told call
+	Timer     string // empty for a one-way call
 	Sender    string // KIND/ID of the actor that told it, or empty
 	Reason    string
 	FailedAt  time.Time

@@ -57,7 +57,7 @@ func apiCopyActorWork(from *C.aspen_actor_work_t, texts *apiTexts) apiActorWork 
 	}
 }
 
-// A told call, a timer or an output that has failed.
+// A one-way call, a timer or an output that has failed.
 type apiActorDeadLetter struct {
 	name       string
 	kind       string

@@ -43,7 +43,7 @@ const apiMessageKindRetained = 1 // a member kept it for late joiners
 
 const apiMessageKindSnapshot = 2 // a producer's state; its later values follow
 
-const apiMessageKindRedelivered = 3 // a member of the queue group did not acknowledge it
+const apiMessageKindRedelivered = 3 // a subscriber in the queue group did not acknowledge it
 
 // A message that a subscription received.
 type apiChannelMessage struct {

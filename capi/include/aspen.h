@@ -1524,7 +1524,7 @@ typedef struct aspen_actor_work {
 } aspen_actor_work_t;
 ASPEN_API const aspen_actor_work_t* const* aspen_op_actor_work_list(const aspen_op_t* op, size_t* count);
 
-/* A told call, a timer or an output that has failed. */
+/* A one-way call, a timer or an output that has failed. */
 typedef struct aspen_actor_dead_letter {
   const char* name; /* KIND/ID#NUMBER */
   const char* kind;
@@ -1532,7 +1532,7 @@ typedef struct aspen_actor_dead_letter {
   const char* method;
   const void* params; /* empty for a ticket that has only `admin` */
   size_t params_size;
-  const char* timer;  /* empty for a told call */
+  const char* timer;  /* empty for a one-way call */
   const char* sender; /* KIND/ID of the actor that told it, or empty */
   const char* reason;
   int64_t failed_at_ms; /* Unix time */
@@ -1568,8 +1568,8 @@ typedef struct aspen_actor_register_options {
   int64_t timeout_ns; /* 0: the default */
   uint32_t version;   /* of the state's format; a host does not run an actor of a higher one */
   uint8_t batches;    /* an item that `follows` runs after the one before, on the state that it left */
-  const char* const* methods; /* all that the host has; work has these spellings, and told calls and timers of
-                                 others wait for another host. Empty: it gets every call */
+  const char* const* methods; /* all that the host has; work has these spellings, and one-way calls and timers
+                                 of others wait for another host. Empty: it gets every call */
   size_t methods_count;
   int64_t method_timeout_ns; /* after which a running method fails with DEADLINE_EXCEEDED and changes nothing;
                                 0: none */
@@ -1579,11 +1579,11 @@ typedef struct aspen_actor_register_options {
                              dead letters; 0: never */
   uint32_t overdue_max;   /* for a host whose methods block threads: it takes no calls while this many have
                              timed out and not returned; 0: no limit */
-  int64_t retry_for_ns; /* a told call that fails is tried again until it is this old; 0: it is a dead letter
-                           at once */
-  uint32_t partitions;  /* the count of the partitions over which the kind is spread by id, if this store is
-                           one of them */
-  const char* stray_calls; /* which told calls and workflows' calls go to another partition: `route`,
+  int64_t retry_for_ns;   /* a one-way call that fails is tried again until it is this old; 0: it is a dead
+                             letter at once */
+  uint32_t partitions;    /* the count of the partitions over which the kind is spread by id, if this store is
+                             one of them */
+  const char* stray_calls; /* which one-way calls and workflows' calls go to another partition: `route`,
                               `same_kind` or `stay`; empty: as the defaults say */
 } aspen_actor_register_options_t;
 ASPEN_API void aspen_actor_register_options_init(aspen_actor_register_options_t* options, size_t struct_size);
@@ -2237,7 +2237,7 @@ enum {
   ASPEN_MESSAGE_KIND_LIVE = 0,       /* in the normal course */
   ASPEN_MESSAGE_KIND_RETAINED = 1,   /* a member kept it for late joiners */
   ASPEN_MESSAGE_KIND_SNAPSHOT = 2,   /* a producer's state; its later values follow */
-  ASPEN_MESSAGE_KIND_REDELIVERED = 3 /* a member of the queue group did not acknowledge it */
+  ASPEN_MESSAGE_KIND_REDELIVERED = 3 /* a subscriber in the queue group did not acknowledge it */
 };
 
 /* A message that a subscription received. */
@@ -2391,8 +2391,9 @@ typedef struct aspen_subscribe_options {
   const char* const* publisher_tags; /* that publishers must have; with a leading !, must not */
   size_t publisher_tags_count;
   uint8_t skip_retained;
-  uint8_t as_json;       /* check that data is JSON, and convert CBOR */
-  uint32_t attempts_max; /* how often a member of a reliable queue group gets a message that it nacks; 0: 5 */
+  uint8_t as_json; /* check that data is JSON, and convert CBOR */
+  uint32_t
+      attempts_max; /* how often a subscriber in a reliable queue group gets a message that it nacks; 0: 5 */
   uint8_t padding_72[8]; /* unused; makes struct_size differ from an earlier header's */
 } aspen_subscribe_options_t;
 ASPEN_API void aspen_subscribe_options_init(aspen_subscribe_options_t* options, size_t struct_size);

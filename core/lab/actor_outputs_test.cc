@@ -1,6 +1,6 @@
 // An actor in one partition tells one in another, and sends to a daemon that does not exist. Meanwhile its
-// host crashes and answers are lost. Each told call arrives once and in order, and each sent event is a dead
-// letter.
+// host crashes and answers are lost. Each one-way call arrives once and in order, and each sent event is a
+// dead letter.
 #include <gtest/gtest.h>
 
 #include "core/lab/workloads/visit.h"

@@ -5,7 +5,7 @@ import asyncio
 import aspen
 from aspen import aio
 
-app = aspen.App(defaults="0.4")
+app = aspen.App(defaults="0.5")
 
 
 def number(entry: aspen.Entry | None) -> int:

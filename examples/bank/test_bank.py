@@ -23,7 +23,7 @@ async def invoices(node):
 
 def test_ordinary(bank, tmp_path):
     async def main():
-        async with await aspen.aio.open(tmp_path / "data", defaults="0.4") as node, bank.app.start(node):
+        async with await aspen.aio.open(tmp_path / "data", defaults="0.5") as node, bank.app.start(node):
             for amount in (10, 20):
                 await node.call("bank.deposit", amount)
                 await (await node.jobs.submit("refund", amount)).result()

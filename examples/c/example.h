@@ -20,7 +20,7 @@ static inline aspen_op_t* wait_for(aspen_op_t* op) {
 static inline aspen_node_t* open_node(int argc, char** argv) {
   aspen_node_options_t options;
   aspen_node_options_init(&options, sizeof options);
-  options.defaults = "0.4";
+  options.defaults = "0.5";
   if (argc == 2 && argv[1][0] != '-') {
     options.mode = ASPEN_MODE_EMBEDDED;
     options.dir = argv[1];

@@ -31,7 +31,7 @@ static aspen_node_t* connect_with(const char* ticket) {
   aspen_op_t* op;
   aspen_node_t* node;
   aspen_node_options_init(&options, sizeof options);
-  options.defaults = "0.4";
+  options.defaults = "0.5";
   options.mode = ASPEN_MODE_CLIENT;
   options.ticket = ticket;
   aspen_node_open(&options, NULL, 0, &op);

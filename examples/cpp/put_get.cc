@@ -35,7 +35,7 @@ using Queue = std::unique_ptr<aspen_cq_t, Freed<aspen_cq_free>>;
 Node connect(const char* ticket) {
   aspen_node_options_t options;
   aspen_node_options_init(&options, sizeof options);
-  options.defaults = "0.4";
+  options.defaults = "0.5";
   options.mode = ASPEN_MODE_CLIENT;
   options.ticket = ticket;
   aspen_op_t* raw = nullptr;

@@ -8,7 +8,7 @@ import { AspenSyncAdapter } from 'aspen/automerge';
 
 /** @import { AutomergeUrl, DocHandle } from '@automerge/automerge-repo' */
 
-const node = await aspen.connect(undefined, { defaults: '0.4' });
+const node = await aspen.connect(undefined, { defaults: '0.5' });
 const repo = new Repo({ network: [new AspenSyncAdapter(node)] });
 const url = /** @type {AutomergeUrl | undefined} */ (process.argv[2]);
 /** @type {DocHandle<{ text: string }>} */

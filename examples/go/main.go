@@ -61,7 +61,7 @@ func attempt(kv *aspen.KV, value int) (done bool, err error) {
 func run(ticket, record string, count int) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	node, err := aspen.ConnectWith(ctx, ticket, aspen.ClientOptions{Defaults: "0.4"})
+	node, err := aspen.ConnectWith(ctx, ticket, aspen.ClientOptions{Defaults: "0.5"})
 	if err != nil {
 		return err
 	}

@@ -45,6 +45,6 @@ async function write(node) {
   }
 }
 
-const node = await aspen.connect(ticket, { defaults: '0.4' });
+const node = await aspen.connect(ticket, { defaults: '0.5' });
 await Promise.all([readBack(node), write(node)]);
 await node.close();

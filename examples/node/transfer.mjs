@@ -19,6 +19,6 @@ async function transfer(tx) {
   return left;
 }
 
-const node = await aspen.connect(ticket, { defaults: '0.4' });
+const node = await aspen.connect(ticket, { defaults: '0.5' });
 console.log(`${from} now has ${await node.kv.transact(transfer)}`);
 await node.close();

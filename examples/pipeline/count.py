@@ -11,5 +11,5 @@ def count(last: int) -> None:
     node.event_log(job.id).append_many([*map(str, range(1, last + 1)), ""])
 
 
-with contextlib.suppress(KeyboardInterrupt), aspen.connect(defaults="0.4") as node:
+with contextlib.suppress(KeyboardInterrupt), aspen.connect(defaults="0.5") as node:
     node.jobs.worker("pipeline-count", count).wait()

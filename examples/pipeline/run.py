@@ -11,7 +11,7 @@ STAGES = [
     JobChild("pipeline-total", "total"),
 ]
 
-with aspen.connect(defaults="0.4") as node, node.scope(name="pipeline", deadline=600) as scope:
+with aspen.connect(defaults="0.5") as node, node.scope(name="pipeline", deadline=600) as scope:
     pipeline = scope.supervise("pipeline", STAGES, strategy="rest_for_one")
     while not all(stage.phase == "exited" and stage.last_exit == "normal" for stage in pipeline.members()):
         if failure := pipeline.info().failure:

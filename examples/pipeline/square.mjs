@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import * as aspen from 'aspen';
 
 const pauseMs = Number(process.argv[2] ?? 500);
-const node = await aspen.connect(undefined, { defaults: '0.4' });
+const node = await aspen.connect(undefined, { defaults: '0.5' });
 
 /** @type {(payload: unknown, job: aspen.JobAttempt) => Promise<void>} */
 async function square(_, { id, signal }) {

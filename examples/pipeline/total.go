@@ -41,7 +41,7 @@ func total(ctx context.Context, node *aspen.Node) (int, error) {
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	node, err := aspen.Connect(ctx, "")
+	node, err := aspen.ConnectWith(ctx, "", aspen.ClientOptions{Defaults: "0.5"})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -25,5 +25,5 @@ def transfer(tx):
     return left
 
 
-with aspen.connect(ticket, defaults="0.4") as node:
+with aspen.connect(ticket, defaults="0.5") as node:
     print(f"{source} now has {node.kv.transact(transfer)}")

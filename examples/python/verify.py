@@ -24,7 +24,7 @@ async def main(ticket, records):
     report = {"checked": 0, "lost": 0, "wrong": 0, "first": ""}
     items = iter(expected.items())
 
-    async with await aio.connect(ticket, defaults="0.4") as node:
+    async with await aio.connect(ticket, defaults="0.5") as node:
 
         async def reader():
             for key, value in items:

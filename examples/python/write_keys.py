@@ -38,7 +38,7 @@ async def main():
     arguments = parser.parse_args()
     numbers = itertools.count()
 
-    async with await aio.connect(arguments.ticket, defaults="0.4") as node:
+    async with await aio.connect(arguments.ticket, defaults="0.5") as node:
         with open(arguments.record, "w", buffering=1) as record:
 
             async def writer():

@@ -15,7 +15,7 @@ def schedule(txn: aspen.Transaction) -> int:
     return number
 
 
-with contextlib.suppress(KeyboardInterrupt), aspen.connect(defaults="0.4") as node:
+with contextlib.suppress(KeyboardInterrupt), aspen.connect(defaults="0.5") as node:
     election = node.election("scheduler/leader", ttl=2)
     while True:
         try:

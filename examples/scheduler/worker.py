@@ -13,5 +13,5 @@ def run(job: aspen.QueueItem) -> None:
     print(f"finished {job.data.decode()}\n", end="", flush=True)
 
 
-with contextlib.suppress(KeyboardInterrupt), aspen.connect(defaults="0.4") as node:
+with contextlib.suppress(KeyboardInterrupt), aspen.connect(defaults="0.5") as node:
     node.queue("scheduler/jobs").work(run, concurrency=4, visibility=2).wait()

@@ -24,7 +24,7 @@ def excess(reading: Reading) -> float:
 # Subscribing comes first, so no alert that follows a call is missed.
 with (
     contextlib.suppress(KeyboardInterrupt),
-    aspen.connect(defaults="0.4") as node,
+    aspen.connect(defaults="0.5") as node,
     node.subscribe("alerts/*") as alerts,
 ):
     node.serve("limits", {"excess": excess})

@@ -1,7 +1,7 @@
 // Consumes the readings, checks each with the limits service, and publishes an alert for those that are too warm.
 import * as aspen from 'aspen';
 
-const node = await aspen.connect(undefined, { defaults: '0.4' });
+const node = await aspen.connect(undefined, { defaults: '0.5' });
 for await (const message of await node.consume('readings', { room: 'string', celsius: 'number' })) {
   try {
     const { room, celsius } = message.value;

@@ -26,7 +26,7 @@ func main() {
 	}
 
 	ctx := context.Background()
-	node, err := aspen.ConnectWith(ctx, "", aspen.ClientOptions{Defaults: "0.4"})
+	node, err := aspen.ConnectWith(ctx, "", aspen.ClientOptions{Defaults: "0.5"})
 	check(err)
 	producer, err := aspen.Produce[Reading](ctx, node, "readings")
 	check(err)

@@ -12,7 +12,7 @@ const Receipt = z.object({ order: z.uuid(), total: z.string() });
 const provider = new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(new ConsoleSpanExporter())] });
 provider.register();
 
-export const app = new aspen.App({ defaults: '0.4', interceptors: [interceptor()] });
+export const app = new aspen.App({ defaults: '0.5', interceptors: [interceptor()] });
 
 app.method('prices.quote', aspen.typed(Basket, ({ product, count }) => {
   const cents = CENTS.get(product);

@@ -36,7 +36,7 @@ class Receipt(BaseModel):
 provider = TracerProvider()
 provider.add_span_processor(SimpleSpanProcessor(ConsoleSpanExporter()))
 trace.set_tracer_provider(provider)
-app = aspen.App(interceptors=[aspen.otel.interceptor()], defaults="0.4")
+app = aspen.App(interceptors=[aspen.otel.interceptor()], defaults="0.5")
 
 
 @app.subscriber("shop/shipped", group="web")
@@ -46,7 +46,7 @@ async def shipped(receipt: Receipt) -> None:
 
 @asynccontextmanager
 async def lifespan(_: FastAPI) -> AsyncIterator[None]:
-    async with await aspen.aio.connect(defaults="0.4") as node, app.start(node):
+    async with await aspen.aio.connect(defaults="0.5") as node, app.start(node):
         yield
 
 

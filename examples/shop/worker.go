@@ -30,7 +30,7 @@ type Receipt struct {
 	Shipped time.Time `json:"shipped"`
 }
 
-var app = aspen.App{Defaults: "0.4"}
+var app = aspen.App{Defaults: "0.5"}
 
 func ship(ctx context.Context, job *aspen.JobAttempt, order Order) (receipt Receipt, err error) {
 	log.Printf("packing %s", job.ID)

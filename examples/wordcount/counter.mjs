@@ -22,6 +22,6 @@ class WordCounter {
   }
 }
 
-const node = await aspen.connect(undefined, { defaults: '0.4' });
+const node = await aspen.connect(undefined, { defaults: '0.5' });
 await node.daemons.register('word-counter', WordCounter, { version: 1 });
 console.log(node.id);

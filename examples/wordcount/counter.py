@@ -24,7 +24,7 @@ class WordCounter(aspen.Daemon):
         self.counts = Counter(dict(json.loads(state)))
 
 
-with aspen.connect(defaults="0.4") as node:
+with aspen.connect(defaults="0.5") as node:
     node.daemons.register("word-counter", WordCounter, version=1)
     print(node.id, flush=True)
     signal.pause()

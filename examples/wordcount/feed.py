@@ -32,7 +32,7 @@ def batches(subscription: aspen.Subscription) -> Iterator[bytes]:
     yield bytes(batch)
 
 
-with aspen.connect(defaults="0.4") as node, node.subscribe("text/*") as text:
+with aspen.connect(defaults="0.5") as node, node.subscribe("text/*") as text:
     counter = node.daemons.get("words")
     lines = 0
     print(lines, flush=True)

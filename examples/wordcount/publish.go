@@ -11,7 +11,7 @@ import (
 )
 
 func publish(ctx context.Context) error {
-	node, err := aspen.ConnectWith(ctx, os.Getenv("ASPEN_TICKET"), aspen.ClientOptions{Defaults: "0.4"})
+	node, err := aspen.ConnectWith(ctx, os.Getenv("ASPEN_TICKET"), aspen.ClientOptions{Defaults: "0.5"})
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ def unpacked() -> Iterator[Path]:
 
 
 def run_shipped(prefix: Path, program: str, *arguments: str) -> str:
-    """Runs bin/PROGRAM as USER, with only what install.md calls needed. Only /data is writable."""
+    """Runs bin/PROGRAM as USER, with only what packages.md calls needed. Only /data is writable."""
     with user_folder() as folder:
         root = folder / "root"
         shutil.copytree(prefix, root / "opt/any place", True, shutil.ignore_patterns("include", "cmake", "pkgconfig"))

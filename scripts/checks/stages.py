@@ -15,7 +15,7 @@ SEEDS = 1700
 SEEDS_PER_PART = 100
 TORTURE_SECONDS = 300
 FUZZ_SECONDS = 60
-# Besides those of `make test`. docs/start/install.md lists them.
+# Besides those of `make test`. docs/reference/packages.md lists them.
 VERSIONS = ("python 3.15", "node 18.18", "node 26")
 VERSIONS_BETWEEN = ("python 3.12", "python 3.13", "python 3.14", "node 22", "node 24")
 PYTEST = "build/venv/bin/python -B -m pytest -q -ra -p no:cacheprovider"

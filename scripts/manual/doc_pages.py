@@ -1,4 +1,4 @@
-"""Finds the examples, the broken links and the broken tables of a Markdown page."""
+"""Finds a Markdown page's examples, those that name no release, and its broken links and tables."""
 
 import os
 import re
@@ -13,6 +13,11 @@ PARTS = re.compile(
     + FENCE
     + r"|^<!-- prints: (?P<prints>[^\n]*) -->$|^(?P<section>## )|^(?P<indented> {4})(?!make )",
     re.MULTILINE | re.DOTALL,
+)
+CODE = re.compile(FENCE + r"|(?:^ {4}.*?\n)+", re.MULTILINE | re.DOTALL)
+OPENING = re.compile(
+    r"\b(?:aspen|aio)(?:\.|::)(?i:connect|ConnectWith|open|open_node|found|join|App|simulate)[({]"
+    r"|\baspen_node_open\(|\baspen (?:node|up) --"
 )
 
 
@@ -46,6 +51,18 @@ def missing_line(excerpt: str, source: str) -> str:
     """The first line of `excerpt` that `source` does not have in the same order, or nothing. Indentation may differ."""
     rest = (line.strip() for line in source.splitlines())
     return next((line for line in excerpt.splitlines() if line.strip() and line.strip() not in rest), "")
+
+
+def lacks_release(code: str, release: str) -> bool:
+    """Whether it opens more nodes, Apps and simulations than it names the release."""
+    return len(OPENING.findall(code)) > len(re.findall(rf"[dD]efaults\W+{re.escape(release)}\b", code))
+
+
+def blocks_without_release(text: str, release: str) -> Iterator[int]:
+    """Their lines. They need not be complete programs."""
+    for block in CODE.finditer(text):
+        if block["language"] != "text" and lacks_release(block[0], release):
+            yield text.count("\n", 0, block.start()) + 1
 
 
 def missing_devices(text: str) -> list[str]:

@@ -4,7 +4,8 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from manual.doc_pages import broken_links, broken_tables, missing_devices, missing_line, snippets
+from manual.doc_pages import blocks_without_release, broken_links, broken_tables, missing_devices, missing_line
+from manual.doc_pages import snippets
 from manual.doc_tutorial import follow
 
 class PagesTest(unittest.TestCase):
@@ -22,6 +23,19 @@ class PagesTest(unittest.TestCase):
         self.assertEqual(excerpt.source, "a/b.py")
         self.assertEqual(missing_line(excerpt.code, "  one\ntwo\n  three\n"), "")
         self.assertEqual(missing_line(excerpt.code, "three\none\n"), "three")
+
+    def test_each_node_of_an_example_names_the_release(self):
+        for code, lines in [
+            ('aspen.connect(defaults="0.5")', []),
+            ("aspen.connect()", [1]),
+            ("new aspen.App({ defaults: '0.4' })", [1]),
+            ('aspen.App{Defaults: "0.5"}\naspen.ConnectWith(ctx, "", options)', [1]),
+            ('options.defaults = "0.5";\naspen_node_open(&options, NULL, 0, &op);', []),
+            ("aspen::open(dir)", [1]),
+        ]:
+            self.assertEqual(list(blocks_without_release(f"```any\n{code}\n```\n", "0.5")), lines, code)
+        page = "Call `aspen.connect()`.\n\n    aspen node --dir a\n\nOr:\n\n    aspen node --defaults 0.5\n"
+        self.assertEqual(list(blocks_without_release(page, "0.5")), [3])
 
     def test_only_a_missing_device_skips_a_page(self):
         page = "<!-- needs: /dev/null -->\n<!-- needs: /dev/absent -->\n<!-- needs: /absent -->\n"

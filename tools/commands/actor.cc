@@ -207,8 +207,8 @@ void add_actor(Program& program) {
   set->add_option("--state-version", arguments->version,
                   "the kind's version that it is for; default: unchanged")
       ->option_text("N");
-  CLI::App* dead =
-      add("dead", "list the told calls and timers that failed", "cart", list_dead_letters, "for each page");
+  CLI::App* dead = add("dead", "list the one-way calls and timers that failed", "cart", list_dead_letters,
+                       "for each page");
   dead->add_option("KIND", arguments->kind, "default: all kinds")->option_text(" ");
   for (CLI::App* command :
        {add("retry", "run dead letters again", "cart", settle_dead_letters<false>, "for each letter"),

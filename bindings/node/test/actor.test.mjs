@@ -63,7 +63,7 @@ test('a cycle is named, and an older state is upgraded', async (t) => {
   assert.equal(await node.actors.call('tally', 'a', 'read'), 300);
 });
 
-test('a failed or late told call is a dead letter, and a call with a key counts once', async (t) => {
+test('a failed or late one-way call is a dead letter, and a call with a key counts once', async (t) => {
   const node = await embedded(t);
   let broken = true;
   let aborted = false;

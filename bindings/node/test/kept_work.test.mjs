@@ -68,7 +68,7 @@ test('an older host keeps nested fields', async (t) => {
   assert.deepEqual(JSON.parse((await actors.info('order', 'a')).state), { lines: [{ count: 3, tax: 2 }] });
 });
 
-test('a told call reaches another partition', async (t) => {
+test('a one-way call reaches another partition', async (t) => {
   const { nodes: [node] } = await network(t, 1);
   const shop = await node.partitions('shop', 2, { create: true });
   await shop.registerActors('clerk', Order);

@@ -83,14 +83,14 @@ struct detail::From<ActorWork> {
   static constexpr auto list = aspen_op_actor_work_list;
 };
 
-// A told call, a timer or an output that has failed.
+// A one-way call, a timer or an output that has failed.
 struct ActorDeadLetter {
   std::string name{};  // KIND/ID#NUMBER
   std::string kind{};
   std::string id{};  // of the actor that was to run or send it
   std::string method{};
   std::string params{};  // empty for a ticket that has only `admin`
-  std::string timer{};   // empty for a told call
+  std::string timer{};   // empty for a one-way call
   std::string sender{};  // KIND/ID of the actor that told it, or empty
   std::string reason{};
   int64_t failed_at_ms{};  // Unix time
@@ -156,8 +156,8 @@ struct ActorRegisterOptions {
   Duration timeout{};  // 0: the default
   uint32_t version{};  // of the state's format; a host does not run an actor of a higher one
   bool batches{};      // an item that `follows` runs after the one before, on the state that it left
-  Strings methods{};   // all that the host has; work has these spellings, and told calls and timers of others
-                       // wait for another host. Empty: it gets every call
+  Strings methods{};   // all that the host has; work has these spellings, and one-way calls and timers of
+                       // others wait for another host. Empty: it gets every call
   Duration method_timeout{};  // after which a running method fails with DEADLINE_EXCEEDED and changes
                               // nothing; 0: none
   Strings method_timeouts{};  // exceptions from it, each METHOD=NANOSECONDS
@@ -165,11 +165,11 @@ struct ActorRegisterOptions {
                            // or dead letters; 0: never
   uint32_t overdue_max{};  // for a host whose methods block threads: it takes no calls while this many have
                            // timed out and not returned; 0: no limit
-  Duration retry_for{};  // a told call that fails is tried again until it is this old; 0: it is a dead letter
-                         // at once
+  Duration retry_for{};    // a one-way call that fails is tried again until it is this old; 0: it is a dead
+                           // letter at once
   uint32_t partitions{};  // the count of the partitions over which the kind is spread by id, if this store is
                           // one of them
-  std::string stray_calls{};   // which told calls and workflows' calls go to another partition: `route`,
+  std::string stray_calls{};   // which one-way calls and workflows' calls go to another partition: `route`,
                                // `same_kind` or `stay`; empty: as the defaults say
   std::string lossy_values{};  // for Node::host_actors: `warn` or `refuse`; empty: as the defaults say
 };
@@ -733,7 +733,7 @@ enum class MessageKind : int32_t {
   kLive = ASPEN_MESSAGE_KIND_LIVE,                // in the normal course
   kRetained = ASPEN_MESSAGE_KIND_RETAINED,        // a member kept it for late joiners
   kSnapshot = ASPEN_MESSAGE_KIND_SNAPSHOT,        // a producer's state; its later values follow
-  kRedelivered = ASPEN_MESSAGE_KIND_REDELIVERED,  // a member of the queue group did not acknowledge it
+  kRedelivered = ASPEN_MESSAGE_KIND_REDELIVERED,  // a subscriber in the queue group did not acknowledge it
 };
 
 // A message that a subscription received.
@@ -942,8 +942,9 @@ struct SubscribeOptions {
   std::string publisher{};    // only this node's messages
   Strings publisher_tags{};   // that publishers must have; with a leading !, must not
   bool skip_retained{};
-  bool as_json{};           // check that data is JSON, and convert CBOR
-  uint32_t attempts_max{};  // how often a member of a reliable queue group gets a message that it nacks; 0: 5
+  bool as_json{};  // check that data is JSON, and convert CBOR
+  uint32_t
+      attempts_max{};  // how often a subscriber in a reliable queue group gets a message that it nacks; 0: 5
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<SubscribeOptions> = true;

@@ -1,4 +1,4 @@
-// Accounts move money by told calls and timers, through rolling deploys. Each release credits with a new
+// Accounts move money by one-way calls and timers, through rolling deploys. Each release credits with a new
 // method, which the hosts of earlier ones lack. Credits raise and hang, and users retry the dead letters.
 // Some transfers are sent twice with one idempotency key. Another actor passes calls on, and is deleted again
 // and again.

@@ -40,7 +40,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	node, err := aspen.ConnectWith(ctx, ticket, aspen.ClientOptions{Defaults: "0.4"})
+	node, err := aspen.ConnectWith(ctx, ticket, aspen.ClientOptions{Defaults: "0.5"})
 	if err != nil {
 		log.Fatal(err)
 	}

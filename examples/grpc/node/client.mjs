@@ -7,7 +7,7 @@ import { createTransport } from 'aspen/connect';
 import { Stock } from './stock_pb.mjs';
 
 const { grpc } = parseArgs({ options: { grpc: { type: 'string' } } }).values;
-const node = grpc ? undefined : await aspen.connect();
+const node = grpc ? undefined : await aspen.connect(undefined, { defaults: '0.5' });
 const stock = createClient(Stock, node ? createTransport(node, { target: Stock.typeName }) : createGrpcTransport({ baseUrl: `http://${grpc}` }));
 
 /** @type {<T>(...messages: T[]) => AsyncIterable<T>} */

@@ -19,7 +19,7 @@ if (grpc) {
   await stopping;
   server.close();
 } else {
-  const node = await aspen.connect();
+  const node = await aspen.connect(undefined, { defaults: '0.5' });
   const server = await serve(node, { routes });
   console.log('ready');
   await stopping;

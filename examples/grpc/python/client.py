@@ -28,5 +28,5 @@ if address := parser.parse_args().grpc:
     with grpc.insecure_channel(address, [("grpc.enable_http_proxy", 0)]) as channel:
         shop(channel)
 else:
-    with aspen.connect() as node, aspen.grpc.channel(node, "shop.Stock") as channel:
+    with aspen.connect(defaults="0.5") as node, aspen.grpc.channel(node, "shop.Stock") as channel:
         shop(channel)

@@ -26,5 +26,5 @@ if address := parser.parse_args().grpc:
     server.add_insecure_port(address)
     serve(server)
 else:
-    with aspen.connect() as node:
+    with aspen.connect(defaults="0.5") as node:
         serve(aspen.grpc.server(node))

@@ -12,7 +12,7 @@ static void wait_for(aspen_op_t* op) {
 int main(void) {
   aspen_node_options_t options;
   aspen_node_options_init(&options, sizeof options);
-  options.defaults = "0.4";
+  options.defaults = "0.5";
   options.mode = ASPEN_MODE_CLIENT;
   options.ticket = getenv("ASPEN_TICKET");
   aspen_op_t* op;

@@ -48,7 +48,7 @@ export interface ActorWork {
   key: string;
 }
 
-/** A told call, a timer or an output that has failed. */
+/** A one-way call, a timer or an output that has failed. */
 export interface ActorDeadLetter {
   /** KIND/ID#NUMBER */
   name: string;
@@ -58,7 +58,7 @@ export interface ActorDeadLetter {
   method: string;
   /** empty for a ticket that has only `admin` */
   params: Buffer;
-  /** empty for a told call */
+  /** empty for a one-way call */
   timer: string;
   /** KIND/ID of the actor that told it, or empty */
   sender: string;
@@ -554,7 +554,7 @@ export const MESSAGE_KIND_RETAINED: 1;
 /** a producer's state; its later values follow */
 export const MESSAGE_KIND_SNAPSHOT: 2;
 
-/** a member of the queue group did not acknowledge it */
+/** a subscriber in the queue group did not acknowledge it */
 export const MESSAGE_KIND_REDELIVERED: 3;
 
 /** The sending end of a typed stream. */

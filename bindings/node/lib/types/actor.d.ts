@@ -42,9 +42,9 @@ export interface ActorOptions extends LossOptions {
   methodTimeoutMs?: number | Readonly<Record<string, number>>;
   /** An actor without calls for this long is deleted. */
   idleExpiryMs?: number;
-  /** A told call that fails is retried until it is this old. */
+  /** A one-way call that fails is retried until it is this old. */
   retryForMs?: number | undefined;
-  /** In partitions: which told calls and workflows' calls go to their receiver's partition. */
+  /** In partitions: which one-way calls and workflows' calls go to their receiver's partition. */
   strayCalls?: 'route' | 'same_kind' | 'stay';
 }
 
@@ -104,7 +104,7 @@ export interface ActorInfo {
   outputsPending: number;
 }
 
-/** A told call or a timer that has failed. */
+/** A one-way call or a timer that has failed. */
 export interface ActorDeadLetter {
   /** KIND/ID#NUMBER */
   name: string;
@@ -154,7 +154,7 @@ export interface Actors {
    * `version` is the kind's version that the state is for; by default it stays.
    */
   setState(kind: string, id: string, state: unknown, options?: CallOptions & { version?: number }): Promise<void>;
-  /** The told calls and timers that have failed, by actor and then the oldest first. It reads them in pages. */
+  /** The one-way calls and timers that have failed, by actor and then the oldest first. It reads them in pages. */
   deadLetters(options?: CallOptions & { kind?: string }): AsyncIterable<ActorDeadLetter>;
   /** Runs a dead letter again. It counts once and is gone, or rejects as `call` does and stays. */
   retry(letter: ActorDeadLetter | string, options?: CallOptions): Promise<void>;

@@ -46,7 +46,7 @@ class ActorInfo:
 
 @dataclass(frozen=True, slots=True)
 class ActorDeadLetter:
-    """A told call, a timer or an output that has failed."""
+    """A one-way call, a timer or an output that has failed."""
 
     name: str
     """KIND/ID#NUMBER"""
@@ -57,7 +57,7 @@ class ActorDeadLetter:
     arguments: bytes
     """As they were sent, usually a JSON array. Empty for a ticket that has only `admin`."""
     timer: str
-    """Empty for a told call."""
+    """Empty for a one-way call."""
     sender: str
     """KIND/ID of the actor that told it, or empty."""
     reason: str

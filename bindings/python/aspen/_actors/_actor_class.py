@@ -55,9 +55,10 @@ def actor(
     For another format than JSON, define `snapshot(self) -> bytes` and `restore(self, state, version)`.
 
     A method that outlasts `method_timeout`, which can also be a dict by method, fails and changes nothing. An actor
-    without calls for `idle_expiry` is deleted. A told call that fails is retried for `retry_for`.
+    without calls for `idle_expiry` is deleted. A one-way call that fails is retried for `retry_for`.
 
-    In partitions, `stray_calls` is "route", "same_kind" or "stay": which told calls go to their receiver's partition.
+    In partitions, `stray_calls` is "route", "same_kind" or "stay": which one-way calls go to their receiver's
+    partition.
 
     `actor_state` is "declared" for these rules, as with the 0.5 defaults. docs/reference/actors.md describes the older
     "fields", "attributes" and "stored". With those, `lossy_values` is "warn" or "refuse", for a state that would not

@@ -116,7 +116,7 @@ class Actors(Namespace):
     def dead_letters(
         self, kind: type | str | None = None, *, timeout: Duration | None = None
     ) -> Iterator[ActorDeadLetter]:
-        """The told calls and timers that have failed, by actor and then the oldest first. It reads them in pages."""
+        """The one-way calls and timers that have failed, by actor and then the oldest first. It reads them in pages."""
         return walk(_actor_calls.dead_letters(self._node, kind, timeout))
 
     def retry(self, letter: ActorDeadLetter | str, *, timeout: Duration | None = None) -> None:

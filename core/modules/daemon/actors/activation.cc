@@ -354,7 +354,7 @@ bool Activation::route(Call& call) {
   }
   if (kind_->options.stray_calls.empty()) {
     warn_of_conflict(services_.daemons.node.defaults, defaults::kStrayCalls,
-                     "an actor's told call goes to its receiver's partition");
+                     "an actor's one-way call goes to its receiver's partition");
   }
   launch("actor routing", [this, home, routed = std::move(call)](rt::Cx& cx) mutable -> rt::Task<Result<>> {
     Reply reply;

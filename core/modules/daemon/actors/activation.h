@@ -80,7 +80,7 @@ struct ActorKind {
   TaskSet tasks;  // cancelled when it closes
   OutputBacklog backlog;
   ActorPartition partition;
-  std::map<std::string, WallNs> retried = {};  // when each told call that has failed was made
+  std::map<std::string, WallNs> retried = {};  // when each one-way call that has failed was made
   rt::Notify backlogged = {};
   std::map<std::string, MethodCost> costs = {};
   size_t row_bytes = kActorStateBytesMax;  // a moving average of its loads
@@ -196,7 +196,7 @@ class Activation : public std::enable_shared_from_this<Activation> {
   void requeue(Calls calls);
 
   // activation_letters.cc
-  // For a told call that has run. True if its sender is to try again.
+  // For a one-way call that has run. True if its sender is to try again.
   bool retries(const ActorCall& told, bool failed);
   void fail_timer(Call& call, const Error& error);
   void make_letter(Call& call, ActorMessage failed, const Error& error);

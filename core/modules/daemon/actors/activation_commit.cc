@@ -41,7 +41,7 @@ void Activation::finish(Call& call) {
                             .authors = request.authors};
     make_letter(call, told, *std::exchange(reply.error, {}));
   } else if (reply.error && request.is_output) {
-    report_loss("a told call is dropped: {}", printable_message(reply.error->message));
+    report_loss("a one-way call is dropped: {}", printable_message(reply.error->message));
   }
   // Without a receipt, a delayed transmission could take effect after the caller has got this reply.
   call.writes = call.writes || !call.timer.empty() || request.repeated || request.claim;

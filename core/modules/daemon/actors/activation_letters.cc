@@ -1,4 +1,4 @@
-// What an Activation does with told calls, timers and outputs that fail: it has them tried again, or makes
+// What an Activation does with one-way calls, timers and outputs that fail: it has them tried again, or makes
 // dead letters.
 #include "core/base/conflict.h"
 #include "core/base/defaults_gen.h"

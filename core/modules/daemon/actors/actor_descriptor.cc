@@ -129,7 +129,7 @@ constexpr module::Metric kActorMetrics[] = {
     {"actors_dead_letters_total", "Told calls, timers and outputs that became dead letters."},
     {"actors_dead", "Stored dead letters, up to 1,000. Every member reports the same ones."},
     {"actors_blocked",
-     "Actors whose timers or told calls fail or lack a host, among the first 256 with any. Every member "
+     "Actors whose timers or one-way calls fail or lack a host, among the first 256 with any. Every member "
      "reports the same ones."},
     {"actors_expired_total", "Idle actors that this node deleted."},
 };

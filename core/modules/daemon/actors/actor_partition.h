@@ -1,5 +1,5 @@
-// Actors that are spread over partitions. A told call or a workflow's call is made in its sender's store. The
-// host there passes it on to the receiver's partition, with an idempotency key.
+// Actors that are spread over partitions. A one-way call or a workflow's call is made in its sender's store.
+// The host there passes it on to the receiver's partition, with an idempotency key.
 //
 // Thread safety: none; the engine thread.
 #pragma once

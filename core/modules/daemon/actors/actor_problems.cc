@@ -22,10 +22,10 @@ std::optional<module::Diagnosis::Problem> actor_problem(const Services& services
   for (const ActorMessage& output : row.outputs) {
     if (output.effect == ActorEffect::tell &&
         !place_actor(services.mesh, ActorName::of(output.target, output.id)))
-      return unhosted("a told call", output.target);
+      return unhosted("a one-way call", output.target);
     if (output.problem.empty()) continue;
     return module::Diagnosis::Problem{
-        false, fmt::format("a told call of {} waits: {:?}", actor_label(alarm.name), output.problem),
+        false, fmt::format("a one-way call of {} waits: {:?}", actor_label(alarm.name), output.problem),
         "deploy hosts that have the method and the permission"};
   }
   for (const ActorMessage& timer : row.timers) {

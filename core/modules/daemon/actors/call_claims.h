@@ -3,7 +3,7 @@
 //   Area::actor_call    KIND/ID, 0, the call's id        see core/module/call_record.h
 //   Area::actor_letter  KIND/ID, 0, the letter's number  DeadLetter
 //   Area::actor_key     KIND/ID, 0, the idempotency key  KeyedReply
-//   Area::actor_mark    KIND/ID, 0, the sender's session the number of its last told call that has counted
+//   Area::actor_mark    KIND/ID, 0, the sender's session the number of its last one-way call that has counted
 //
 // The actor's write changes them together with its row. A mark outlasts the receiver's memory, and its
 // deletion. The sender erases it in the write that removes its last output to that receiver.
@@ -13,11 +13,11 @@
 
 namespace aspen::daemon {
 
-// A told call or a timer that has failed.
+// A one-way call or a timer that has failed.
 struct DeadLetter {
   static constexpr uint64_t kKind = 36;
   std::string kind = {};
-  std::string sender = {};  // of a told call, if it is known
+  std::string sender = {};  // of a one-way call, if it is known
   ActorMessage call = {};   // its time is that of the failure
   Principal writer = {};    // as ActorRow::writer
 
@@ -55,7 +55,7 @@ inline Bytes claim_key(module::Area area, const std::string& actor, BytesView id
 }
 // Of the method and the arguments.
 Bytes call_digest(const ActorCall& call);
-// The session of an actor's told calls.
+// The session of an actor's one-way calls.
 uint64_t output_session(const std::string& sender, uint64_t life);
 
 // Makes the transaction answer the record of a workflow's call, and fail unless that is open.

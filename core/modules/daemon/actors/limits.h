@@ -27,11 +27,12 @@ inline constexpr DurationNs kActorTombstoneTime = 3600 * kSecond;
 inline constexpr DurationNs kActorKeyTime = 24 * 3600 * kSecond;  // for which an idempotency key is kept
 inline constexpr size_t kActorKeyBytesMax = 255;
 
-// A told call or a single timer that has waited this long for a host with its method becomes a dead letter.
+// A one-way call or a single timer that has waited this long for a host with its method becomes a dead
+// letter.
 inline constexpr DurationNs kActorMethodWaitTime = 3600 * kSecond;
 inline constexpr DurationNs kActorMethodRecheckMax = 30 * kSecond;  // of a timer
 
-// Of one kind: the told calls that have failed and are tried again. Further ones are dead letters at once.
+// Of one kind: the one-way calls that have failed and are tried again. Further ones are dead letters at once.
 inline constexpr size_t kActorRetriedMax = 65'536;
 inline constexpr DurationNs kActorGaugePeriod = 10 * kSecond;
 

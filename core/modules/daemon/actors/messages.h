@@ -17,8 +17,8 @@ struct ActorClaim {
     record = 1,   // a workflow's call
     key = 2,      // a call with an idempotency key
     letter = 3,   // the retry of a dead letter
-    mark = 4,     // a told call
-    overdue = 5,  // a told call that waits no longer for a host with its method
+    mark = 4,     // a one-way call
+    overdue = 5,  // a one-way call that waits no longer for a host with its method
   };
   Kind kind = Kind::record;
   Bytes id = {};            // the last part of the row's key; a mark's is the session

@@ -28,7 +28,7 @@ func main() {
 		defer conn.Close()
 		shop(ctx, pb.NewStockClient(conn))
 	} else {
-		node := must(aspen.Connect(ctx, "")) // the ticket is in ASPEN_TICKET
+		node := must(aspen.ConnectWith(ctx, "", aspen.ClientOptions{Defaults: "0.5"})) // the ticket is in ASPEN_TICKET
 		defer node.Close(ctx)
 		shop(ctx, pb.NewStockClient(aspengrpc.NewClient(node, aspengrpc.ClientOptions{Target: "shop.Stock"})))
 	}

@@ -30,7 +30,7 @@ func serveGRPC(stop context.Context, address string) {
 }
 
 func serveAspen(stop context.Context) {
-	node, err := aspen.Connect(stop, "") // the ticket is in ASPEN_TICKET
+	node, err := aspen.ConnectWith(stop, "", aspen.ClientOptions{Defaults: "0.5"}) // the ticket is in ASPEN_TICKET
 	check(err)
 	defer node.Close(context.Background())
 	server := aspengrpc.NewServer(node, aspengrpc.ServerOptions{})
