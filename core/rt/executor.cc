@@ -52,7 +52,8 @@ DurationNs Executor::lateness() const {
 }
 
 void Executor::fire_timers() {
-  if (ASPEN_BUGGIFY("rt-timers-later")) return;
+  // A pause is noticed before any work runs.
+  if (ASPEN_BUGGIFY("rt-timers-later") && timers_.next() > now_ - Lateness::kPauseMin) return;
   // Timers armed from here on wait for the next turn, also when they are due.
   TimerWheel::Due due;
   timers_.advance(now_, due);

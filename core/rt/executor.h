@@ -101,6 +101,7 @@ class Executor {
   TimeNs now() const { return now_; }
   // See lateness.h.
   DurationNs lateness() const;
+  std::optional<TimeNs> resumed_at() const { return lateness_.resumed_at(); }
 
   // Runs `work` in this turn, or the next when called while one runs. Scheduled twice, it runs once, where it
   // stood first.

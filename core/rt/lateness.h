@@ -3,10 +3,14 @@
 //
 // It rises by steps, so one long pause counts for little. It halves every kHalfLife.
 //
+// A timer that is kPauseMin late shows a pause of the process. Every node has a timer each second, so it
+// notices each pause of 1.5 s.
+//
 // Thread safety: none.
 #pragma once
 
 #include <algorithm>
+#include <optional>
 
 #include "core/base/time.h"
 
@@ -18,10 +22,12 @@ class Lateness {
   static constexpr DurationNs kFirstStep = 50 * kMillisecond;
   static constexpr DurationNs kMax = 2 * kSecond;
   static constexpr DurationNs kHalfLife = kSecond;
+  static constexpr DurationNs kPauseMin = 500 * kMillisecond;
 
   // `due` is the time of a turn's first timer.
   void note(TimeNs due, TimeNs now) {
     if (now - due <= kIgnored) return;
+    if (now - due >= kPauseMin) resumed_at_ = now;
     // The time spent waiting for this turn is no sign of recovery.
     const DurationNs raised = std::min({now - due, (2 * at(due)) + kFirstStep, kMax});
     if (raised <= at(now)) return;
@@ -34,7 +40,11 @@ class Lateness {
     return halvings < 16 ? peak_ >> halvings : 0;
   }
 
+  // When the last pause ended.
+  std::optional<TimeNs> resumed_at() const { return resumed_at_; }
+
  private:
+  std::optional<TimeNs> resumed_at_;
   DurationNs peak_ = 0;
   TimeNs peak_at_ = 0;
 };

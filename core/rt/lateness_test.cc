@@ -13,6 +13,15 @@ TEST(LatenessTest, OnePauseCountsForLittle) {
   EXPECT_EQ(lateness.at(60 * kSecond), Lateness::kFirstStep);
 }
 
+TEST(LatenessTest, RemembersTheEndOfTheLastPause) {
+  Lateness lateness;
+  lateness.note(kSecond, kSecond + Lateness::kPauseMin - 1);
+  EXPECT_EQ(lateness.resumed_at(), std::nullopt);
+  lateness.note(2 * kSecond, 5 * kSecond);
+  lateness.note(6 * kSecond, 6 * kSecond);
+  EXPECT_EQ(lateness.resumed_at(), 5 * kSecond);
+}
+
 TEST(LatenessTest, FollowsSteadyDelaysAndWearsOff) {
   Lateness lateness;
   TimeNs now = kSecond;

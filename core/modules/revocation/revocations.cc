@@ -202,15 +202,14 @@ rt::Task<Result<>> RevocationDriver::run(rt::Cx& cx) {
     spread();
     judge_access();
     const bool resting = is_resting();
-    const TimeNs due = next_multiple(cx.now(), resting ? kSecond : kTickPeriod);
+    const TimeNs slept_at = cx.now(), due = next_multiple(slept_at, resting ? kSecond : kTickPeriod);
     if (resting) {
       ASPEN_CO_CHECK(co_await module::wait_until(cx, stirred_, due));
     } else {
       ASPEN_CO_CHECK(co_await cx.sleep_until(due));
     }
-    if (cx.now() - due < (resting ? kSecond / 2 : kSecond)) continue;
-    // This process was paused, and the members may have given up telling it.
-    forget_members_counts();
+    // During a pause of this process, the members may have given up telling it.
+    if (context_.executor.resumed_at() > slept_at) forget_members_counts();
   }
 }
 

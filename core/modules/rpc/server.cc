@@ -34,12 +34,15 @@ rt::Task<Result<uint64_t>> Server::serve(rt::Cx& cx, std::string name, std::vect
 
 rt::Task<Result<std::vector<Request>>> Server::next_requests(rt::Cx& cx, uint64_t service) {
   constexpr size_t kUntriedBatchMax = 8;
+  constexpr DurationNs kHoldTime = 300 * kMillisecond;
   while (provider_.has_service(service)) {
     // A cancelled reader leaves the calls in the queue, from where they can still fail over.
     ASPEN_CO_CHECK(cx.checkpoint());
-    if (const TimeNs until = pauses_.holds_until();
-        now() < until && !ASPEN_MUTANT("rpc-old-calls-run-after-pause")) {
-      ASPEN_CO_CHECK(co_await cx.sleep_until(until));
+    // What a process reads first after a pause is old. The cancellations of those calls, and revocations of
+    // their callers, are still on their way.
+    if (const std::optional<TimeNs> resumed_at = context_.executor.resumed_at();
+        resumed_at && now() < *resumed_at + kHoldTime && !ASPEN_MUTANT("rpc-old-calls-run-after-pause")) {
+      ASPEN_CO_CHECK(co_await cx.sleep_until(*resumed_at + kHoldTime));
       continue;
     }
     if (std::vector<Request> requests = provider_.take(service, kUntriedBatchMax); !requests.empty())

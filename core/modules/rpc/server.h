@@ -5,7 +5,6 @@
 
 #include "core/modules/rpc/alarm.h"
 #include "core/modules/rpc/frame_stream.h"
-#include "core/modules/rpc/pause_guard.h"
 #include "core/modules/rpc/provider.h"
 #include "core/modules/rpc/release_rules.h"
 #include "core/rt/notify.h"
@@ -70,7 +69,6 @@ class Server final : private Provider::Io {
   const ReleaseRules rules_;
   Provider provider_;
   Alarm alarm_;
-  PauseGuard pauses_{context_.executor};
   std::map<uint64_t, Service> services_;  // the open ones
   std::map<uint64_t, FrameStream> sessions_;
   std::map<uint64_t, rt::Notify> blocked_;  // calls whose handler waits for credit or parts
