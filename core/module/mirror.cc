@@ -1,5 +1,6 @@
 #include "core/module/mirror.h"
 
+#include "core/base/mutant.h"
 #include "core/rt/backoff.h"
 #include "core/rt/timeout.h"
 
@@ -61,9 +62,13 @@ rt::Task<Result<>> Mirror::run(rt::Cx& cx) {
 rt::Task<Result<>> Mirror::refresh(rt::Cx& cx, bool local) {
   ASPEN_CO_TRY(const kv::RangeReply read, co_await read_span(cx, store_, span_, local));
   if (read.revision <= revision_) co_return Result<>();
-  const uint64_t before = std::exchange(revision_, read.revision);
+  revision_ = read.revision;
   for (const auto& [key, row] : read.entries) {
-    if (row.mod_revision > before) apply(key, &row);
+    // A restore brings back older rows.
+    const auto known = rows_.find(key);
+    if (known == rows_.end() || known->second.mod_revision < row.mod_revision ||
+        (known->second.mod_revision > row.mod_revision && !ASPEN_MUTANT("mirror-keeps-lost-rows")))
+      apply(key, &row);
   }
   for (auto next = rows_.begin(); next != rows_.end();) {
     const Bytes key = next++->first;
@@ -92,7 +97,7 @@ void Mirror::apply(const Bytes& key, const kv::Record* row) {
   if (row == nullptr) {
     rows_.erase(key);
   } else {
-    rows_[key] = options_.on_row ? kv::Record() : *row;
+    rows_[key] = options_.on_row ? kv::Record{.mod_revision = row->mod_revision} : *row;
   }
   if (options_.on_row) options_.on_row(key.substr(1), row);
 }

@@ -43,6 +43,15 @@ TEST_F(MirrorTest, AfterACompactionItReportsTheDifference) {
   EXPECT_EQ(changes(), "c3a-");
 }
 
+TEST_F(MirrorTest, AfterARestoreItReportsTheRowsThatWentBack) {
+  change("a", std::nullopt);
+  change("b", "2");
+  change("d", "1");
+  EXPECT_EQ(changes(), "b2c1d1");
+  restore(3);
+  EXPECT_EQ(changes(), "a1b1d-");
+}
+
 TEST_F(MirrorTest, PagesAreOfOneRevision) {
   on_page_ = [this, pages = 0]() mutable {
     if (++pages == 2) change("c", "2");

@@ -19,6 +19,13 @@ class TestStore : public SystemStore, public testing::Test {
     changed_.notify_all();
   }
   void compact() { compacted_ = history_.size() - 1; }
+  // Undoes the last `count` changes, as a restore does.
+  void restore(size_t count) {
+    std::ranges::fill(history_.end() - static_cast<ptrdiff_t>(count), history_.end(),
+                      kv::Event{.key = system_key(Area::wasm, "absent")});
+    change("absent", std::nullopt);
+    compact();
+  }
   void TearDown() override {
     root_.cancel({rt::CancelKind::user, "the test is over"});
     root_.close([] {});
