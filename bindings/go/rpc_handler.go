@@ -244,7 +244,7 @@ func requestOf(ctx context.Context) apiRpcRequest {
 func Caller(ctx context.Context) string { return requestOf(ctx).caller }
 
 // CallerPrefixes returns, from a handler's context, the prefixes on which the caller's ticket has a permission such as
-// "kv-read". It fails once the call has ended.
+// "kv-read". A permission for exactly one name ends with a zero byte. It fails once the call has ended.
 func CallerPrefixes(ctx context.Context, permission string) ([]string, error) {
 	call, err := callOf(ctx)
 	if err != nil {
@@ -254,9 +254,12 @@ func CallerPrefixes(ctx context.Context, permission string) ([]string, error) {
 	return convertAll(allowed, func(one apiAllowedPrefix) string { return string(one.prefix) }), err
 }
 
-// CallerAllows reports whether name starts with one of CallerPrefixes.
+// CallerAllows reports whether one of CallerPrefixes covers name.
 func CallerAllows(ctx context.Context, permission, name string) (bool, error) {
 	prefixes, err := CallerPrefixes(ctx, permission)
+	if !strings.HasPrefix(permission, "kv-") {
+		name += "\x00"
+	}
 	for _, prefix := range prefixes {
 		if strings.HasPrefix(name, prefix) {
 			return true, nil

@@ -24,12 +24,13 @@ type ticketOptions struct {
 }
 
 // WithRoles says what a ticket's holders may become: "client" (use the store), "member" (hold its data, vote, and change
-// who the members are), or both. Without it: all that can be, and with WithPrefix a client.
+// who the members are), or both. Without it, or without any role: all that can be, and with WithPrefix a client.
 func WithRoles(roles ...string) TicketOption {
 	return func(options *ticketOptions) { options.roles = roles }
 }
 
-// WithPrefix has a ticket, of clients, allow only keys that begin with this, of at most 255 bytes.
+// WithPrefix has a ticket, of clients, allow only keys that begin with this, of at most 255 bytes. Every key
+// begins with an empty prefix.
 func WithPrefix(prefix []byte) TicketOption {
 	return func(options *ticketOptions) { options.prefix = append([]byte{}, prefix...) }
 }

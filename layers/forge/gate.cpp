@@ -126,7 +126,7 @@ void submit(const Repository& repository, Snapshot snapshot, Push& push) {
   if (covers(writable, repository.key("")) && covers(own_prefixes(node, "blob-write"), repository.pin()) &&
       covers(own_prefixes(node, "coordinate"), repository.queue()))
     return receive(repository, std::move(snapshot), push, writable);
-  if (!covers(own_prefixes(node, "call"), gate_name(repository.forge))) {
+  if (!covers(own_prefixes(node, "call"), gate_name(repository.forge) + '\0')) {  // also as an exact name
     throw Error(Code::kPermissionDenied, "the ticket may not push to " + repository.name +
                                              "; `aspen repo ticket --role write` makes one that may");
   }

@@ -99,6 +99,15 @@ def test_a_handler_sees_the_ticket_of_its_caller(member):
             calls[0].allows("kv-read", "a/")
 
 
+def test_an_exact_permission_allows_its_name_and_no_other(member):
+    def may(question):
+        return aspen.current_call().allows(*question)
+
+    with member.serve("gate", {"may": may}), holder(member, "call", "publish:=news") as app:
+        asked = [("publish", "news"), ("publish", "news2"), ("publish", "new")]
+        assert [app.call("gate.may", one) for one in asked] == [True, False, False]
+
+
 def test_signatures(node):
     assert aspen.verify_signature(node.id, "app/1", b"", node.sign("app/1", b""))
     with pytest.raises(aspen.InvalidArgument, match="purpose"):

@@ -74,8 +74,10 @@ class Call : public RpcRequest, public Cancellable {
     return all;
   }
   bool allows(std::string_view permission, std::string_view name) const {
+    // A permission for exactly one name ends with a zero byte.
+    const std::string whole = std::string(name) + std::string(permission.starts_with("kv-") ? 0 : 1, '\0');
     return std::ranges::any_of(prefixes(permission),
-                               [&](const std::string& one) { return name.starts_with(one); });
+                               [&](const std::string& one) { return whole.starts_with(one); });
   }
 
  private:

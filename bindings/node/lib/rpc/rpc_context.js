@@ -99,7 +99,15 @@ class CallContext {
     const { service, id } = this.#call;
     const rows = await invoke(api.serviceCallerPrefixes, service, {}, id, text(permission, 'permission'));
     const prefixes = rows.map((row) => row.prefix);
-    return { prefixes, allows: (name) => prefixes.some((one) => one.equals(bytes(name, 'name').subarray(0, one.length))) };
+    // A permission for exactly one name ends with a zero byte.
+    const end = Buffer.alloc(permission.startsWith('kv-') ? 0 : 1);
+    return {
+      prefixes,
+      allows(name) {
+        const whole = Buffer.concat([bytes(name, 'name'), end]);
+        return prefixes.some((one) => one.equals(whole.subarray(0, one.length)));
+      },
+    };
   }
 }
 

@@ -110,14 +110,17 @@ class CallContext:
     def prefixes(self, permission: str) -> list[bytes]:
         """The prefixes on which the caller's ticket has a permission, such as "kv-read".
 
+        A permission for exactly one name ends with a zero byte.
         It uses no network, so async handlers call it without `await`. Raises Cancelled once the call has ended.
         """
         submit = partial(_native.service_caller_prefixes, self._service, self._id, to_name(permission, "permission"), 0)
         return [prefix for (prefix,) in run(Call(submit, _native.read_allowed_prefix_list))]
 
     def allows(self, permission: str, name: Bytes) -> bool:
-        """Whether `name` starts with one of `prefixes(permission)`."""
-        return to_bytes(name, "name").startswith(tuple(self.prefixes(permission)))
+        """Whether one of `prefixes(permission)` covers `name`."""
+        prefixes = tuple(self.prefixes(permission))
+        end = b"" if permission.startswith("kv-") else b"\0"
+        return (to_bytes(name, "name") + end).startswith(prefixes)
 
     def _send(self, data: bytes, encoding: int) -> Call[None]:
         self._reply_has_begun = True
