@@ -76,6 +76,8 @@ class ForwardingLogger final : public rocksdb::Logger {
   void Logv(rocksdb::InfoLogLevel level, const char* format, va_list arguments) override {
     LogLevel ours = level >= rocksdb::InfoLogLevel::ERROR_LEVEL ? LogLevel::error : LogLevel::warn;
     if (level < GetInfoLogLevel() || !log_enabled(ours)) return;
+    // Some versions warn of this whenever they open a small file.
+    if (std::string_view(format).contains("Tail prefetch size")) return;
     char line[1024];
     std::vsnprintf(line, sizeof line, format, arguments);
     log(ours, "rocksdb: {}", line);
