@@ -2946,7 +2946,8 @@ typedef struct aspen_daemon_stats {
   int64_t busy_ns;  /* time spent processing, with the running event */
   uint64_t outputs; /* delivered outputs */
   uint64_t outputs_pending;
-  uint64_t outputs_dropped; /* outputs with no such receiver, or without permission */
+  uint64_t
+      outputs_dropped; /* outputs with no such receiver, without permission, or that a queue group lost */
   uint64_t timers;
   uint64_t log_bytes; /* the log since the checkpoint */
   uint64_t checkpoint_position;

@@ -240,5 +240,25 @@ TEST_F(UnreachableTest, AQuickJobCostsTwoLogEntries) {
   EXPECT_LT(cluster_.leader()->replica()->machine().applied() - before, (2 * kJobs) + (kJobs / 2));
 }
 
+TEST_F(UnreachableTest, APublisherThatResumesKnowsWhoSubscribedDuringItsPause) {
+  Machine& publisher = join(kDialable);
+  Machine& subscriber = join(kDialable);
+  publish(publisher, "early");
+  visit(world_, cluster_, publisher, Random(1), kNever, "test",
+        [](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
+          ASPEN_CO_CHECK(co_await cx.sleep(2 * kSecond));
+          module::Ordered<> published = at.engine->modules().get<Channels>().publish("news", {"awake"});
+          co_return co_await published(cx);
+        });
+  world_.run_for(kSecond);
+  publisher.pause();
+  world_.run_for(8 * kSecond);
+  const uint64_t id = subscribe(subscriber);
+  publisher.resume();
+  world_.run_for(kSecond);
+  publish(publisher, "later");
+  EXPECT_EQ(read(subscriber, id), "awake");
+}
+
 }  // namespace
 }  // namespace aspen::lab

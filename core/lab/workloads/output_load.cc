@@ -115,6 +115,13 @@ rt::Task<Result<>> OutputLoad::host(rt::Cx& cx, Visit at, Program& program) {
         if (work.kind == daemon::WorkKind::process && work.name == kRooms[2] && count == kLastBid)
           daemons.emit(registration, work.id, daemon::EffectKind::exit, "", "", 0, 0);
         daemons.answer(registration, work.id, *answer);
+        if (work.kind == daemon::WorkKind::process && !stopped_ && std::exchange(wants_pause_, false)) {
+          world_.events().after(
+              at.random.between(0, kMillisecond),
+              [this, host = at.machine, time = at.random.between(6 * kSecond, 10 * kSecond)] {
+                pause_host(*host, time);
+              });
+        }
       }
     }
     if (!at.dead() && !stopped_) break;
@@ -178,7 +185,26 @@ void OutputLoad::deploy(size_t index, uint32_t version) {
              });
 }
 
+// Its rooms move on. A subscriber that joins just before it resumes has had nothing to compare old outputs
+// with.
+void OutputLoad::pause_host(Machine& host, DurationNs time) {
+  if (host.engine() == nullptr || host.paused()) return;
+  host.pause();
+  world_.events().after(time - (kSecond / 10), [this] {
+    lab::visit(
+        world_, cluster_, machine(kHosts), Random(0), kNever, "late reader", [this](rt::Cx& cx, Visit at) {
+          return read(cx, at, programs_.at(kHosts),
+                      {fmt::format("late {}", world_.now()), {.delivery = channel::DeliveryClass::ordered}});
+        });
+  });
+  world_.events().after(time, [&host, incarnation = host.incarnation()] {
+    if (host.incarnation() == incarnation && host.paused()) host.resume();
+  });
+}
+
 void OutputLoad::disturb_host(Random& random) {
+  wants_pause_ = !orderly_ && world_.seed() % 4 == 0;
+  if (wants_pause_) return;
   if (random.chance(0.15) && release_ < kRoomVersions) ++release_;
   if (!orderly_ && random.chance(0.08) && release_ > 1) --release_;
   const size_t index = random.below(kHosts);

@@ -1,6 +1,7 @@
 // Rooms publish numbered outputs to gateways and workers with each kind of delivery, which pause, stall,
 // restart and die. The rooms migrate, crash on bad events and are rebalanced, and one exits. Their hosts
-// close or die, and come back with other versions. In an `orderly` run no host dies, and versions only rise.
+// close, die or pause, and come back with other versions. In an `orderly` run no host dies, and versions only
+// rise.
 //
 // Oracles: those of OutputLedger, and
 //   "code reads what it understands"  no version restores a newer snapshot or replays another's acknowledged
@@ -49,6 +50,7 @@ class OutputLoad final : public Load {
   Result<Bytes> perform(const daemon::Work& work, uint32_t version, uint64_t& count);
   rt::Task<Result<>> read(rt::Cx& cx, Visit at, Program& program, OutputLedger::Account wanted);
   void disturb_host(Random& random);
+  void pause_host(Machine& host, DurationNs time);
   void disturb_subscriber(Random& random);
   void deploy(size_t index, uint32_t version);
   rt::Task<Result<>> act(rt::Cx& cx, Visit at);
@@ -65,6 +67,7 @@ class OutputLoad final : public Load {
   uint32_t release_ = 1;
   std::vector<Bid> bids_;
   std::set<std::string> spawned_;
+  bool wants_pause_ = false;  // of the next host that processes an event
   bool stopped_ = false;
   std::optional<Result<>> audited_;
 };

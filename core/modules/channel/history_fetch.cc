@@ -39,6 +39,10 @@ class HistoryQuery final : public Query {
     }
     Page& all = fetched_->all;
     if (Page* page = std::get_if<Page>(&*part)) {
+      for (size_t i = 0; page->stamps && i < std::min(page->stamps->size(), page->messages.size()); ++i) {
+        if (Stamp& stamp = page->stamps->at(i); !stamp.daemon.empty())
+          page->messages[i].message.stamp = std::move(stamp);
+      }
       std::ranges::move(page->messages, std::back_inserter(all.messages));
       std::ranges::move(page->cuts, std::back_inserter(all.cuts));
       std::ranges::move(page->replaced, std::back_inserter(all.replaced));

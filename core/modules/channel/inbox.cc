@@ -89,6 +89,13 @@ uint64_t Inbox::first_open_arrival() const {
 
 bool Inbox::was_retained(const Origin& origin, const Payload& payload) const {
   if (retained_through_.empty() || ASPEN_MUTANT("channel-retained-repeats")) return false;
+  // The next host of a daemon may publish an output again.
+  if (payload.extras != nullptr && payload.extras->stamp &&
+      !ASPEN_MUTANT("output-follows-its-retained-copy")) {
+    const Stamp& stamp = *payload.extras->stamp;
+    const auto last = retained_outputs_.find({stamp.daemon, stamp.life, std::string(payload.channel)});
+    if (last != retained_outputs_.end() && stamp.sequence <= last->second) return true;
+  }
   const auto through = retained_through_.find({origin, std::string(payload.channel)});
   return through != retained_through_.end() && payload.sequence <= through->second;
 }
@@ -98,6 +105,8 @@ void Inbox::prepend(std::vector<Message> retained, uint64_t cut) {
   totals_.missed += cut;
   for (Message& message : retained) {
     retained_through_[{{message.publisher, message.session}, message.channel}] = message.sequence;
+    if (const std::optional<Stamp>& stamp = message.stamp)
+      retained_outputs_[{stamp->daemon, stamp->life, message.channel}] = stamp->sequence;
     message.kind = MessageKind::retained;
     retained_.push_back(std::move(message));
   }

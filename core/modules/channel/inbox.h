@@ -141,6 +141,8 @@ class Inbox {
   uint64_t cut_ = 0;  // that no message has reported yet
   std::list<Message> retained_;
   std::map<std::pair<Origin, std::string>, uint64_t> retained_through_;  // sequences, by channel
+  std::map<std::tuple<std::string, uint64_t, std::string>, uint64_t>
+      retained_outputs_;  // by daemon and life too
   Stamps stamps_{terms_};
   std::set<Origin> with_copies_;
   uint64_t held_arrival_ = UINT64_MAX;  // of the oldest message that is held or postponed

@@ -116,6 +116,13 @@ rt::Task<Result<>> Keeper::send_pages(rt::Cx& cx, const Call& call, Retained::Fo
       bytes += retained_cost(kept->message);
       page.messages.push_back({kept->message, call.request.copy ? kept->share : 0, kept->stored_at});
     }
+    const auto is_output = [](const KeptMessage& kept) { return kept.message.stamp.has_value(); };
+    if (call.stream->connection().version(module::kChannel) >= kDebtsVersion &&
+        std::ranges::any_of(page.messages, is_output)) {
+      page.stamps.emplace();
+      for (const KeptMessage& kept : page.messages)
+        page.stamps->push_back(kept.message.stamp.value_or(Stamp()));
+    }
     for (; !found.cuts.empty() && page.cuts.size() < items_max; found.cuts.pop_back())
       page.cuts.push_back(std::move(found.cuts.back()));
     for (; !found.replaced.empty() && page.replaced.size() < items_max; found.replaced.pop_back())

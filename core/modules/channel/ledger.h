@@ -61,6 +61,9 @@ class Ledger : public std::enable_shared_from_this<Ledger> {
   std::function<void()> on_change;
   // While set, publishing fails with UNAVAILABLE, so that debts() stays complete.
   bool paused = false;
+  // The same while it returns false. A host that may have been replaced would give old outputs to new
+  // subscribers.
+  std::function<bool()> is_current;
   // Set, with the same effect, when an output is the first for a reliable Creditor. Store debts() and clear
   // it. Otherwise a crash could leave the next host unaware of that one.
   bool has_new_creditor = false;
@@ -72,7 +75,7 @@ class Ledger : public std::enable_shared_from_this<Ledger> {
   // The inherited debts that include an output. Requires: sequences rise from call to call.
   std::vector<const Debt*> debts_of(uint64_t sequence);
   std::vector<uint64_t> take_settled() { return std::exchange(settled_, {}); }
-  // The outputs that a queue group has lost by having no member, since the last call.
+  // The outputs that a queue group has given up, or lost by having no member, since the last call.
   uint64_t take_dropped() { return std::exchange(dropped_, 0); }
   // Whether a node for which a flush would wait has yet to receive an output.
   bool in_transit(TimeNs now);

@@ -121,6 +121,36 @@ TEST_F(LedgerTest, AnOutputIsSettledWhenItsGroupHasHandledIt) {
   EXPECT_EQ(host.ledger->take_settled(), Numbers({2, 4}));
 }
 
+TEST_F(LedgerTest, AnOutputThatItsGroupGivesUpCountsAsDropped) {
+  subscribe(1, DeliveryClass::reliable, "g");
+  Host& host = start();
+  publish(host, {1, 2});
+  exchange(host);
+  const Receipt receipt = inboxes_.at(1).receipt(host.origin, now_);
+  host.router.find(peer_.id())->acknowledge({.given_up = std::vector<GivenUp>{{1, receipt.position}}}, now_);
+  EXPECT_EQ(host.ledger->take_dropped(), 1U);
+}
+
+TEST_F(LedgerTest, AHostWithoutItsLeasePublishesNothing) {
+  subscribe(1, DeliveryClass::ordered);
+  Host& host = start();
+  host.ledger->is_current = [] { return false; };
+  Publication old{.channel = "a",
+                  .messages = {"1"},
+                  .extras = std::make_shared<Extras>(Extras{.stamp = Stamp{"d", 1, 1}}),
+                  .ledger = host.ledger};
+  EXPECT_FALSE(host.router.try_publish(old, now_));
+}
+
+TEST_F(LedgerTest, ALateJoinerGetsNothingAgainThatARetainedOutputCovers) {
+  subscribe(1, DeliveryClass::ordered);
+  inboxes_.at(1).prepend({{.channel = "a", .data = "2", .sequence = 9, .stamp = Stamp{"d", 1, 2}}});
+  Host& next = start();
+  publish(next, {1, 2, 3}, true);
+  exchange(next);
+  EXPECT_EQ(handle(1), "2* 3* ");
+}
+
 TEST_F(LedgerTest, ASilentSubscriberGetsOrCountsEachOutputWhicheverHostItHearsFirst) {
   for (const bool old_first : {false, true}) {
     hosts_.clear();

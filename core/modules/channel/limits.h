@@ -54,6 +54,8 @@ inline size_t absent_publishers_max() {
 
 // How long storeless nodes get to find a member again after it restarted.
 inline constexpr DurationNs kRejoinTime = 3 * kSecond;
+// How long a publisher waits for the members after a pause of its process.
+inline constexpr DurationNs kCatchUpTime = 500 * kMillisecond;
 // A withdrawn subscription's last receipt is awaited for this long.
 inline constexpr DurationNs kCloseTime = kSecond;
 // How long a drain waits for publishers that do not answer.

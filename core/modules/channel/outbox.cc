@@ -482,6 +482,12 @@ void Outbox::acknowledge(const Ack& ack, TimeNs now) {
       continue;
     Feed& feed = found->second;
     feed.given_up = failed.position;
+    const auto write_off = [&](const Feed::Entry& entry) {
+      if (entry.position == failed.position && entry.payload->claim != nullptr)
+        entry.payload->claim->write_off();
+    };
+    std::ranges::for_each(feed.unhandled, write_off);
+    std::ranges::for_each(feed.queue, write_off);
     Feeds::lose(all_.unhandled_loss, fmt::format("queue group {:?} lost unacknowledged messages on {:?} "
                                                  "after their last attempt; see the log of node {}",
                                                  feed.terms.group, feed.pattern, node_.short_string()));

@@ -12,7 +12,7 @@ namespace aspen::channel {
 
 // The version of the subprotocol that added Ack::given_up and PagesRequest.
 inline constexpr uint32_t kPagesVersion = 2;
-// And the one that added the kinds `resumed` and `repeated`.
+// And the one that added the kinds `resumed` and `repeated`, and Page::stamps.
 inline constexpr uint32_t kDebtsVersion = 3;
 
 inline constexpr codec::Bounds kTagBounds{
@@ -285,12 +285,15 @@ struct Page {
   std::vector<Cut> cuts = {};
   std::vector<Sighting> replaced = {};  // only in a copy
   bool last = false;
+  // From kDebtsVersion on, one for each message. It has no cause, and no daemon for other messages.
+  codec::Added<std::vector<Stamp>> stamps = {};
 
   static void fields(auto& self, auto& field) {
     field("messages", self.messages, {.count = kFrameItemsMax});
     field("cuts", self.cuts, {.count = kFrameItemsMax});
     field("replaced", self.replaced, {.count = kFrameItemsMax});
     field("last", self.last);
+    field("stamps", self.stamps, {.count = kFrameItemsMax});
   }
 };
 

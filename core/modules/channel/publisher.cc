@@ -8,6 +8,7 @@
 #include "core/modules/channel/value.h"
 #include "core/modules/mesh/record.h"
 #include "core/modules/mesh/unreached.h"
+#include "core/rt/timeout.h"
 
 namespace aspen::channel {
 namespace {
@@ -99,6 +100,21 @@ module::Ordered<> Publisher::publish(Publication publication, Extras extras, boo
   request->bytes = *bytes;
   request->no_wait = no_wait;
   return enqueue(std::move(request));
+}
+
+bool Publisher::has_caught_up() {
+  const std::optional<TimeNs> resumed_at = context_.executor.resumed_at();
+  if (std::exchange(resumed_at_, resumed_at) != resumed_at && resumed_at &&
+      context_.executor.now() < *resumed_at + kFreezeTime && !ASPEN_MUTANT("channel-publishes-after-pause")) {
+    ++catching_up_;
+    context_.background.spawn("publisher after a pause", [this](rt::Cx& cx) -> rt::Task<Result<>> {
+      std::ignore = co_await rt::timeout(cx, kCatchUpTime, [this](rt::Cx& task) { return mesh_.sync(task); });
+      --catching_up_;
+      schedule();
+      co_return Result<>();
+    });
+  }
+  return catching_up_ == 0;
 }
 
 bool Publisher::is_behind(const Publication& publication) {

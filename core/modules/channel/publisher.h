@@ -63,7 +63,9 @@ class Publisher final : public Intake {
     void complete(Result<> result);
   };
 
-  bool ready() const { return phase_ == Phase::running && policies_.current(); }
+  bool ready() { return phase_ == Phase::running && policies_.current() && has_caught_up(); }
+  // With the subscriptions that began during a pause of this process. Their nodes did not wait for it.
+  bool has_caught_up();
   // Completes and checks the publication, and returns its cost.
   Result<size_t> prepare(Publication& publication, Extras extras);
   // Whether an earlier publish on its channel waits.
@@ -84,6 +86,8 @@ class Publisher final : public Intake {
   mesh::Mesh& mesh_;
   PolicyStore& policies_;
   Phase phase_ = Phase::idle;
+  std::optional<TimeNs> resumed_at_;  // the last pause that it knows of
+  size_t catching_up_ = 0;
   Router router_;
   std::map<NodeId, Sender> senders_;
   std::set<NodeId> unreached_;  // named in this node's record

@@ -39,12 +39,23 @@ std::optional<uint64_t> Retained::known_since(const Message& message) const {
   return time == UINT64_MAX ? std::nullopt : std::optional(time);
 }
 
+// This member may have the original only as a copy, of which its subscription knows nothing.
+bool Retained::repeats_output(const Message& message) const {
+  const auto channel = channels_.find(message.channel);
+  if (message.kind != MessageKind::redelivered || !message.stamp || channel == channels_.end()) return false;
+  return std::ranges::any_of(channel->second, [&](const Arrival& arrival) {
+    const std::optional<Stamp>& kept = messages_.at(arrival)->message.stamp;
+    return kept && kept->daemon == message.stamp->daemon && kept->life == message.stamp->life &&
+           kept->sequence >= message.stamp->sequence;
+  });
+}
+
 void Retained::add(Message message, Share share, WallNs now) {
-  if (known_since(message)) return;
+  if (known_since(message) || repeats_output(message)) return;
   // The channels of lost messages are unknown. While a publisher only replaces messages, none is missing.
   if (message.missed > 0 && vacancies(message.channel) > 0)
     add_cut(policies_.find(message.channel).pattern, message.missed);
-  message.stamp.reset();
+  if (message.stamp) message.stamp->cause = {};  // the message has it too
   newest_ = std::max(newest_ + 1, static_cast<uint64_t>(std::max<WallNs>(now, 0)));
   insert(std::make_shared<KeptMessage>(std::move(message), share, newest_));
 }

@@ -65,6 +65,7 @@ class Retained {
   void add_cut(const std::string& pattern, uint64_t count);
   // The latest time that the message can have, if it or a later one of its series is or was here.
   std::optional<uint64_t> known_since(const Message& message) const;
+  bool repeats_output(const Message& message) const;
   // How many more messages the channel could retain.
   size_t vacancies(std::string_view channel) const;
 

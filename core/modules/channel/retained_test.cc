@@ -113,5 +113,20 @@ TEST_F(RetainedTest, ReplacedSeriesLevelOff) {
   EXPECT_EQ(retained_.replaced().size(), Retained::kReplacedMax);
 }
 
+TEST_F(RetainedTest, TheNextHostOfADaemonRepeatsNoOutputThatWasCopied) {
+  const auto output = [](uint64_t host, uint64_t number) {
+    return Message{.channel = "a",
+                   .session = host,
+                   .sequence = number,
+                   .kind = MessageKind::redelivered,
+                   .stamp = Stamp{"d", 1, number}};
+  };
+  retained_.adopt({output(1, 2)});
+  for (const uint64_t number : {1, 2}) retained_.add(output(2, number));
+  EXPECT_EQ(found("a"), "a2 ");
+  retained_.add(output(2, 3));
+  EXPECT_EQ(found("a"), "a2 a3 ");
+}
+
 }  // namespace
 }  // namespace aspen::channel

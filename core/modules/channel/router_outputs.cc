@@ -79,6 +79,8 @@ void Router::settle_unknown(TimeNs now) {
 Result<bool> Router::try_output(Publication& publication, const Policy& policy, TimeNs now) {
   Ledger& ledger = *publication.ledger;
   if (ledger.paused) return fail(Code::UNAVAILABLE, "the daemon is moving");
+  if (ledger.is_current && !ledger.is_current() && !ASPEN_MUTANT("output-of-replaced-host"))
+    return fail(Code::UNAVAILABLE, "the daemon may have another host");
   const uint64_t sequence = publication.extras->stamp->sequence;
   if (ledger.was_published(sequence)) {
     pay_debts(ledger, number(publication, nullptr).front(), now);

@@ -1133,7 +1133,7 @@ export interface DaemonStats {
   /** delivered outputs */
   outputs: bigint;
   outputsPending: bigint;
-  /** outputs with no such receiver, or without permission */
+  /** outputs with no such receiver, without permission, or that a queue group lost */
   outputsDropped: bigint;
   timers: bigint;
   /** the log since the checkpoint */
