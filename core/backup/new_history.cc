@@ -65,4 +65,21 @@ Result<> begin_history(kv::StateMachine& machine, std::string id, uint64_t saved
         .keyspace = kv::Keyspace::system}});
 }
 
+Result<> begin_restored_history(kv::StateMachine& machine, std::string id, uint64_t saved,
+                                const module::Gap& gap, bool leaps) {
+  ASPEN_CHECK(begin_history(machine, std::move(id), saved, gap, leaps));
+  std::vector<kv::Command> commands;
+  const auto write = [&](kv::Op change) {
+    commands.push_back({.transaction = {.then = {std::move(change)}}, .keyspace = kv::Keyspace::system});
+  };
+  write({.key = module::restore_key(), .value = codec::encode(gap)});
+  const Bytes owners = module::system_key(module::Area::daemon_owner, {});
+  for (kv::RangeReply page{{}, true, owners}; page.more && !ASPEN_MUTANT("restore-keeps-daemon-owners");) {
+    ASPEN_TRY(page,
+              machine.range({.start = page.continuation, .end = prefix_end(owners)}, kv::Keyspace::system));
+    for (const kv::KeyRecord& row : page.entries) write({.kind = kv::Op::Kind::erase, .key = row.key});
+  }
+  return machine.amend(commands);
+}
+
 }  // namespace aspen::node

@@ -48,5 +48,9 @@ Result<> raise_restored(kv::StateMachine& machine, bool is_held);
 // Requires: as StateMachine::amend, and the system keyspace. Blocks.
 Result<> begin_history(kv::StateMachine& machine, std::string id, uint64_t saved, const module::Gap& gap,
                        bool leaps = true);
+// The same for a store that has lost writes. It also ends what running programs had claimed, because their
+// memory is ahead of the store.
+Result<> begin_restored_history(kv::StateMachine& machine, std::string id, uint64_t saved,
+                                const module::Gap& gap, bool leaps = true);
 
 }  // namespace aspen::node

@@ -43,7 +43,7 @@ rt::Task<Result<>> restore_replica(rt::Cx& cx, rt::Lane& lane, Home& home, LogHo
   const std::string id = module::new_history_id(cx.env());
   ASPEN_CO_CHECK(co_await lane.run(cx, [&]() -> Result<> {
     ASPEN_CHECK(raise_restored(*machine, amendment.holds_upgrade));
-    return begin_history(*machine, id, manifest.revision(), gap, amendment.numbers_leap);
+    return begin_restored_history(*machine, id, manifest.revision(), gap, amendment.numbers_leap);
   }));
   if (amendment.apply) ASPEN_CO_CHECK(co_await lane.run(cx, [&] { return amendment.apply(*machine); }));
   // The log, which is not there yet, begins after what the state says: Driver::open.

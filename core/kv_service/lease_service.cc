@@ -5,6 +5,7 @@
 #include "core/base/mutant.h"
 #include "core/kv/key_ranges.h"
 #include "core/kv/limits.h"
+#include "core/module/history.h"
 
 namespace aspen::node {
 namespace {
@@ -41,6 +42,15 @@ bool LeaseService::hidden(const Scope& scope, kv::LeaseId id) const {
   return id > replica_.machine().applied() && !ASPEN_MUTANT("node-lease-to-come");
 }
 
+// Its holder may have released a restored claim, or believe in one that was lost. So that lease runs out.
+bool LeaseService::is_claim_before_restore(kv::LeaseId id) const {
+  if (keyspace_ != kv::Keyspace::system || ASPEN_MUTANT("restore-keeps-claims")) return false;
+  const auto restore = replica_.machine().get({module::restore_key()}, keyspace_);
+  if (!restore || !restore->record || id > restore->record->mod_revision) return false;
+  const auto lease = replica_.machine().lease(id, keyspace_);
+  return lease && kv::is_step_lease(lease->prefix, keyspace_);
+}
+
 void LeaseService::keep_alive(const Scope& scope, BytesView body, Answer answer) {
   auto request = decode_lease_keep_alive(body);
   if (!request) return answer(std::unexpected(std::move(request).error()));
@@ -50,7 +60,7 @@ void LeaseService::keep_alive(const Scope& scope, BytesView body, Answer answer)
   std::vector<bool> asked;
   std::vector<kv::LeaseId> ids;
   for (kv::LeaseId id : request->ids) {
-    asked.push_back(!hidden(scope, id));
+    asked.push_back(!hidden(scope, id) && !is_claim_before_restore(id));
     if (asked.back()) ids.push_back(id);
   }
   replica_.leases(keyspace_).keep_alive(

@@ -44,6 +44,7 @@ class LeaseService {
 
  private:
   bool hidden(const Scope& scope, kv::LeaseId id) const;
+  bool is_claim_before_restore(kv::LeaseId id) const;
   Result<LeaseState> state(const kv::Lease& lease) const;
   Result<Bytes> info_now(const Scope& scope, const LeaseRequest& request) const;
   // A page at a time, because millions of leases may be those of others.

@@ -667,6 +667,7 @@ rt::Task<Result<Decoded>> Router::in_session(rt::Cx& cx, kv::Command command,
     if (error.code == Code::SESSION_EXPIRED) {
       // It says nothing about an earlier attempt, which may have been applied before the session went.
       write->expire();
+      error.message += "; it has expired or the store was restored, so read to learn the write's outcome";
       if (maybe_applied) co_return failure(error);
       continue;
     }

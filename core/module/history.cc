@@ -15,6 +15,10 @@ Bytes history_key() {
   return system_key(Area::blob_index, "history");
 }
 
+Bytes restore_key() {
+  return system_key(Area::placement, "restore");
+}
+
 Bytes log_gap_key(std::string_view log) {
   return system_key(Area::blob_index, "restored-log/").append(log);
 }

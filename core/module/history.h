@@ -55,6 +55,9 @@ struct History {
 };
 
 Bytes history_key();
+// Has the Gap of the store's last restore. Programs that outlive a restore remember more than the store does,
+// so any ticket may read it.
+Bytes restore_key();
 // Has the Gap of a log that was restored alone.
 Bytes log_gap_key(std::string_view log);
 

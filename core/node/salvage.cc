@@ -189,8 +189,8 @@ class MemberSalvage {
     const bool is_default = group == kStoreGroup;
     ASPEN_CHECK(raise_restored(state.machine(), !is_default));
     ASPEN_CHECK(state.end_doubtful_leases());
-    ASPEN_CHECK(begin_history(state.machine(), is_default ? module::new_history_id(rt::system_env()) : "",
-                              saved, gap));
+    ASPEN_CHECK(begin_restored_history(
+        state.machine(), is_default ? module::new_history_id(rt::system_env()) : "", saved, gap));
     log.start = state.machine().restored();
     return {};
   }

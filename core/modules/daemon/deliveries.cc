@@ -203,7 +203,8 @@ rt::Task<Result<>> Deliveries::redo(rt::Cx& cx, Quarantined row) {
   const Input& input = row.input;
   const Bytes cause = input.source ? input.source->cause : "";
   if (to.is_channel) {
-    channel::Stamped output{to.name, input.data, {name_, own_life, 1, cause}, input.headers};
+    channel::Stamped output{
+        to.name, input.data, {name_, own_life ^ instance_.life_mask(), 1, cause}, input.headers};
     co_return co_await services_.channels.deliver_stamped(cx, std::move(output));
   }
   auto sent = services_.senders.submit(

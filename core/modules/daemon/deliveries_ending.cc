@@ -52,6 +52,7 @@ void Deliveries::close() {
   const Stage last = std::exchange(stage_, Stage::closed);
   if (ledger_) {
     ledger_->on_change = nullptr;
+    ledger_->is_current = nullptr;
     ledger_->paused = true;
   }
   if (last == Stage::idle || core_.outputs.size() == 0) return;

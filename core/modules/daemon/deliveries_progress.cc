@@ -1,6 +1,6 @@
 // How Deliveries stores its progress, and takes over that of the last host.
 #include "core/modules/channel/ledger.h"
-#include "core/modules/daemon/deliveries.h"
+#include "core/modules/daemon/instance.h"
 #include "core/modules/daemon/placement/drainer.h"
 
 namespace aspen::daemon {
@@ -21,6 +21,7 @@ rt::Task<Result<>> Deliveries::open(rt::Cx& cx, uint64_t inherited) {
   }
   ASPEN_CO_CHECK(cx.checkpoint());
   ledger_->on_change = [this] { services_.node.executor.at_turn_end(on_ledger_); };
+  ledger_->is_current = [this] { return instance_.holds_lease(); };
   stage_ = Stage::open;
   changed_.notify_all();
   start();

@@ -1,5 +1,7 @@
 #include "core/modules/daemon/feed.h"
 
+#include "core/base/mutant.h"
+
 namespace aspen::daemon {
 
 size_t Feed::allowance(size_t earned) const {
@@ -19,7 +21,10 @@ bool Feed::logged(const Input& message) const {
 
 void Feed::receive(Input message) {
   if (logged(message)) return;
-  if (restart_epoch_) return inbox_.offer_message(std::move(message), *restart_epoch_);
+  if (restart_epoch_) {
+    const uint64_t gap_epoch = unreached_.contains(message.origin.node) ? epoch_ : *restart_epoch_;
+    return inbox_.offer_message(std::move(message), gap_epoch);
+  }
   held_bytes_ += held_.emplace_back(std::move(message)).cost();
 }
 
@@ -30,8 +35,12 @@ void Feed::replayed(const Batch& batch) {
   for (; !held_.empty() && logged(held_.front()); held_.pop_front()) held_bytes_ -= held_.front().cost();
 }
 
-void Feed::open(uint64_t restart_epoch) {
+void Feed::open(uint64_t restart_epoch, uint64_t epoch, const std::set<NodeId>& reached) {
   restart_epoch_ = restart_epoch;
+  epoch_ = epoch;
+  for (const NodeId& node : inbox_.publishers()) {
+    if (!reached.contains(node) && !ASPEN_MUTANT("daemon-move-hides-gap")) unreached_.insert(node);
+  }
   for (Input& message : std::exchange(held_, {})) receive(std::move(message));
 }
 

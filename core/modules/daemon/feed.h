@@ -19,14 +19,17 @@ class Feed {
   size_t allowance(size_t earned) const;
   void receive(Input message);
   void replayed(const Batch& batch);
-  // The whole log has been replayed.
-  void open(uint64_t restart_epoch);
+  // The whole log has been replayed. Only the publishers in `reached` are known to have had a subscription
+  // throughout the move to this `epoch`.
+  void open(uint64_t restart_epoch, uint64_t epoch, const std::set<NodeId>& reached);
 
  private:
   bool logged(const Input& message) const;
 
   Inbox& inbox_;
   std::optional<uint64_t> restart_epoch_;  // set once open
+  uint64_t epoch_ = 0;
+  std::set<NodeId> unreached_;
   std::deque<Input> held_;
   size_t held_bytes_ = 0;
   // The latest replayed message of each publisher. Unlike the Inbox's table it never evicts; it is bounded

@@ -2,11 +2,17 @@
 
 #include "core/base/loss.h"
 #include "core/base/printable.h"
-#include "core/kv_service/named_store.h"
 #include "core/modules/daemon/followed_log.h"
 #include "core/modules/daemon/model_events.h"
 
 namespace aspen::daemon {
+namespace {
+
+bool is_answering(const mesh::Peer* peer) {
+  return peer != nullptr && peer->state == mesh::State::alive;
+}
+
+}  // namespace
 
 Instance::Instance(Services& services, module::Lease& lease, std::shared_ptr<WorkQueue> queue, uint64_t id,
                    std::string name, Stored from, Share share)
@@ -36,7 +42,7 @@ void Instance::start(Start how, Ended ended) {
     report();
   };
   if (how == Start::standby) migration_ = from_.record.migration;
-  launch("daemon", [this](rt::Cx& cx) { return is_courier() ? run_courier(cx) : run(cx); });
+  launch("daemon", [this](rt::Cx& cx) { return run(cx); });
 }
 
 void Instance::end(const Error& why) {
@@ -91,6 +97,8 @@ void Instance::unreserve() {
 }
 
 rt::Task<Result<>> Instance::run(rt::Cx& cx) {
+  ASPEN_CO_TRY(restore_, co_await read_last_restore(cx, *services_.node.store));
+  if (is_courier()) co_return co_await run_courier(cx);
   if (how_ == Start::standby || how_ == Start::follower) ASPEN_CO_CHECK(co_await load_copy(cx));
   if (how_ == Start::spawn) {
     ASPEN_CO_CHECK(co_await load(cx));
@@ -111,7 +119,8 @@ rt::Task<Result<>> Instance::run(rt::Cx& cx) {
   ASPEN_INSTANCE_EVENT("serve");
   pause_ = cx.now() - acquire_began_;
   core_.defer_timers();
-  feed_.open(from_.record.restart_epoch);
+  std::erase_if(reached_, [this](const NodeId& node) { return !is_answering(services_.mesh.peer(node)); });
+  feed_.open(from_.record.restart_epoch, owner_.epoch, std::exchange(reached_, {}));
   deliveries_.start();
   commit_inputs();
   if (how_ == Start::standby)
@@ -150,7 +159,8 @@ rt::Task<Result<>> Instance::acquire(rt::Cx& cx, Stored from, Phase phase) {
   }
   if (!next.state_version) next.state_version = version();
   acquire_began_ = cx.now();
-  ASPEN_CO_TRY(from.life, co_await storage_.acquire(cx, from, owner_, lease_id_, how_ == Start::spawn));
+  ASPEN_CO_TRY(from.life, co_await storage_.acquire(cx, from, owner_, lease_id_, how_ == Start::spawn,
+                                                    restore_.revision));
   from_ = std::move(from);
   core_.take_over(before);
   core_.outputs.skip_through(from_.record.delivered);
@@ -177,17 +187,6 @@ Work Instance::work(WorkKind kind, Bytes data) const {
           .share = share_};
 }
 
-// A daemon of a restored store reuses the original's life and numbers, which subscribers would take for
-// repetitions. So it masks the life in its stamps. It masks those that it receives too, and so still knows
-// the repetitions of the daemons that were restored with it.
-uint64_t Instance::life_mask() const {
-  const module::StoreName* store = services_.node.named;
-  if (store == nullptr) return 0;
-  const uint64_t first = node::first_revision_of_store(store->id);
-  if (life() >= first && life() < first + node::kNamedRevisionsApart) return 0;
-  return first / node::kNamedRevisionsApart * node::kNamedRevisionsEnd;
-}
-
 rt::Task<Result<uint64_t>> Instance::open_subscription(rt::Cx& cx, std::string pattern) {
   if (FollowedLog::parse(pattern)) co_return uint64_t{0};
   co_return co_await services_.channels.subscribe(cx, pattern);
@@ -202,6 +201,11 @@ rt::Task<Result<>> Instance::open_subscriptions(rt::Cx& cx) {
           "{} has restarted, so it lacks what was published to {:?} meanwhile; to miss nothing, follow an "
           "event log",
           label(name_), pattern);
+    }
+  }
+  if (how_ == Start::standby && !subscriptions_.empty()) {
+    for (const mesh::Peer* peer : services_.mesh.providers(mesh::OfferKind::publication, "")) {
+      if (is_answering(peer)) reached_.insert(peer->id());
     }
   }
   loaded_ = true;
@@ -276,8 +280,11 @@ rt::Task<Result<>> Instance::read_subscription(rt::Cx& cx, size_t index) {
     for (channel::Message& message : messages) {
       if (refuses(pattern, message)) continue;
       std::optional<Source> source;
-      if (const auto& stamp = message.stamp)
-        source = Source{stamp->daemon, stamp->life ^ life_mask(), stamp->sequence, 0, stamp->cause};
+      if (const auto& stamp = message.stamp) {
+        const bool is_of_actor = stamp->cause.empty();
+        const uint64_t mask = is_of_actor ? store_mask(services_.node, life()) : life_mask();
+        source = Source{stamp->daemon, stamp->life ^ mask, stamp->sequence, 0, stamp->cause};
+      }
       feed_.receive(
           {.origin = {.node = message.publisher, .session = message.session, .subscription = index + 1},
            .sequence = message.sequence,

@@ -21,6 +21,7 @@
 #include "core/modules/daemon/blame.h"
 #include "core/modules/daemon/checkpoints.h"
 #include "core/modules/daemon/feed.h"
+#include "core/modules/daemon/life_masks.h"
 #include "core/rt/idle_time.h"
 
 namespace aspen::daemon {
@@ -126,7 +127,10 @@ class Instance : public std::enable_shared_from_this<Instance> {
   // For its parts.
   bool is_revoked(const std::string& pattern = {}) const;
   Result<> authorize_output(const Destination& to) const;
-  uint64_t life_mask() const;
+  // See life_masks.h.
+  uint64_t life_mask() const { return store_mask(services_.node, life()) ^ restore_.mask; }
+  // Whether no other host can have taken the daemon for want of a lease.
+  bool holds_lease() const { return lease_.holds(lease_id_, now()); }
   // Whether it is a log's record beyond this instance's position.
   bool is_unread(const Input& input) const;
   Error raised(Callback callback, const Error& error) const;
@@ -238,10 +242,12 @@ class Instance : public std::enable_shared_from_this<Instance> {
   Storage storage_;
   Stored from_;  // as acquired; the subscriptions and what only the owner writes are kept current
   Owner owner_;
+  LastRestore restore_;
   Processor core_;
   Feed feed_{core_.inbox};
   std::vector<uint64_t> subscriptions_;         // the channel module's ids, in the record's order; 0: a log
   std::map<size_t, std::string> log_problems_;  // by that index
+  std::set<NodeId> reached_;                    // the publishers that know the subscriptions of a standby
   uint64_t& kind_events_;
   const Share share_;
   size_t buffered_bytes_ = 0;    // what it has added to Services::buffered

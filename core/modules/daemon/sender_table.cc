@@ -50,6 +50,14 @@ const Mark* SenderTable::find_log(uint64_t subscription) const {
   return nullptr;
 }
 
+std::set<NodeId> SenderTable::publishers() const {
+  std::set<NodeId> nodes;
+  for (const auto& [origin, mark] : latest_) {
+    if (origin.subscription != 0 && !origin.is_log()) nodes.insert(origin.node);
+  }
+  return nodes;
+}
+
 void SenderTable::release(const Mark& outlived) {
   const auto found = outlived_.find(outlived.origin);
   if (found != outlived_.end() && found->second.position == outlived.position) outlived_.erase(found);

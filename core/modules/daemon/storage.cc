@@ -5,6 +5,7 @@
 #include "core/base/utf8.h"
 #include "core/kv/limits.h"
 #include "core/module/disk.h"
+#include "core/module/history.h"
 #include "core/modules/daemon/event_headers.h"
 #include "core/modules/daemon/placement/edit.h"
 #include "core/modules/daemon/tasks.h"
@@ -417,8 +418,9 @@ rt::Task<Result<>> Storage::commit(rt::Cx& cx, kv::Transaction transaction, Give
 }
 
 rt::Task<Result<uint64_t>> Storage::acquire(rt::Cx& cx, Stored from, Owner owner, kv::LeaseId lease,
-                                            bool spawns) {
+                                            bool spawns, std::optional<uint64_t> restore) {
   kv::Transaction take = replace_record(from);
+  if (restore) take.compares.push_back(kv::mod_revision_is(module::restore_key(), *restore));
   take.then.push_back(store_op(kv::Op::Kind::put, key(Area::daemon_owner), codec::encode(owner), lease));
   if (spawns) put_authorities(take, from.authorities);
   auto reply = co_await resolve(cx, std::move(take), spawns ? GivesUp::without_space : GivesUp::never);

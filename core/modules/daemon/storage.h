@@ -122,8 +122,10 @@ class Storage {
   rt::Task<Result<Tally>> read_tally(rt::Cx& cx, const Stored& stored);
 
   // Writes `from.record` and makes `owner` the owner, unless the record or its owner changed since `from`
-  // was read. Returns the daemon's life. A spawn also writes `from.authorities`.
-  rt::Task<Result<uint64_t>> acquire(rt::Cx& cx, Stored from, Owner owner, kv::LeaseId lease, bool spawns);
+  // was read. Returns the daemon's life. A spawn also writes `from.authorities`. It is refused if `restore`
+  // is not the revision of module::restore_key().
+  rt::Task<Result<uint64_t>> acquire(rt::Cx& cx, Stored from, Owner owner, kv::LeaseId lease, bool spawns,
+                                     std::optional<uint64_t> restore = {});
   // Writes `from.record` and leaves the daemon without an owner, on the same condition.
   rt::Task<Result<>> release(rt::Cx& cx, Stored from);
   // Deletes all rows of a daemon that is in phase `stopping` and has no owner, the record last.

@@ -62,8 +62,12 @@ std::string problem_of(const std::string& name, const Stored& stored) {
   const Notes& notes = record.notes;
   if (record.phase == Phase::exited) return notes.trouble == Trouble::fatal ? notes.problem : "";
   if (notes.trouble == Trouble::diverged || is_stuck(stored)) return notes.problem;
-  if (record.failure)
-    return fmt::format("{} cannot start: {}; deploy code that can", label(name), record.failure->message);
+  if (record.failure) {
+    const bool is_damaged = record.failure->code == Code::CORRUPT;
+    return fmt::format(
+        "{} cannot start: {}; {}", label(name), record.failure->message,
+        is_damaged ? "restore its store, or stop it and spawn it again" : "deploy code that can");
+  }
   if (stored.owner && notes.trouble == Trouble::unsaved) return notes.problem;
   if (notes.copy.running && notes.copy.attempts >= deaths_max(record.settings))
     return why_uncopyable(name, notes);

@@ -130,6 +130,7 @@ rt::Task<Result<std::string>> Operator::plan_daemon(rt::Cx& cx, const Order& ord
                          record.host.short_string());
   }
   record.failure.reset();
+  if (stored.owner) clear_blame(record);  // its host has not died
   edit.release(order.daemon, stored);
   co_return effect + (record.settings.is_volatile ? "; it loses the events since its last checkpoint" : "");
 }

@@ -181,8 +181,8 @@ class StoreRestorer {
     const Bytes& chunk = std::get<Chunk>(record).bytes;
     if (!chunk.empty()) return sink_->write(chunk);
     ASPEN_CHECK(sink_->finish());
-    ASPEN_CHECK(node::begin_history(*machine_, {}, first_.revision, module::Gap::between(first_.time, now_),
-                                    numbers_leap_));
+    ASPEN_CHECK(node::begin_restored_history(*machine_, {}, first_.revision,
+                                             module::Gap::between(first_.time, now_), numbers_leap_));
     if (into_) ASPEN_CHECK(adapt_pins(*machine_, into_->name));
     id_ = 0;
     whole_ = true;

@@ -44,7 +44,7 @@ Result<> begin_alone(kv::StateMachine& machine, const raft::Durable& log, const 
   const uint64_t leap = ASPEN_MUTANT("store-recovery-repeats-revisions") ? 1 : node::kStoreRestoreLeap;
   ASPEN_CHECK(
       begin_from(machine, *whole, {whole->applied() + leap, alone.term, alone.config, whole->last_time()}));
-  return node::begin_history(machine, {}, whole->applied(), {});
+  return node::begin_restored_history(machine, {}, whole->applied(), {});
 }
 
 }  // namespace

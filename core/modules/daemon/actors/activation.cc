@@ -168,6 +168,8 @@ rt::Task<Result<>> Activation::load(rt::Cx& cx) {
   row_ = std::move(read->row);
   stored_ = read->at;
   archive_ = std::move(read->archive);
+  row_.last_output =
+      std::max(row_.last_output, actor_output_floor(services_.daemons.node, read->read_revision));
   stored_output_ = row_.last_output;
   row_bytes_ = read->bytes + archive_.bytes();
   kind_->row_bytes = ((3 * kind_->row_bytes) + row_bytes_) / 4;

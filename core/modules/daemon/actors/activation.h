@@ -18,6 +18,7 @@
 #include "core/modules/daemon/actors/actor_partition.h"
 #include "core/modules/daemon/actors/method_table.h"
 #include "core/modules/daemon/actors/output_backlog.h"
+#include "core/modules/daemon/life_masks.h"
 #include "core/rt/idle_time.h"
 
 namespace aspen::daemon {

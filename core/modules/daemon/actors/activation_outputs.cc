@@ -162,8 +162,10 @@ void Activation::note_problem(const ActorMessage& output, uint64_t life, const E
 rt::Task<Result<>> Activation::send_output(rt::Cx& cx, ActorMessage output, uint64_t life) {
   Services& daemons = services_.daemons;
   if (output.effect == ActorEffect::publish) {
-    channel::Stamped message{
-        output.target, std::move(output.data), {actor_.name, life, output.number}, output.trace};
+    channel::Stamped message{output.target,
+                             std::move(output.data),
+                             {actor_.name, life ^ store_mask(daemons.node, life), output.number},
+                             output.trace};
     co_return co_await daemons.channels.deliver_stamped(cx, std::move(message));
   }
   auto send =

@@ -109,6 +109,7 @@ rt::Task<Result<StoredActor>> read_actor(rt::Cx& cx, module::SystemStore& store,
     for (const kv::KeyRecord& entry : page.entries) {
       if (entry.key == key) {
         ASPEN_CO_TRY(stored, parse_actor(actor.name, entry.record));
+        stored.read_revision = range.revision;
       } else if (const Result<> added = stored.archive.add(entry.key.substr(key.size()), entry.record);
                  !added) {
         co_return damaged_actor(actor.name, added.error());
@@ -124,6 +125,7 @@ rt::Task<Result<StoredActor>> read_actor_row(rt::Cx& cx, module::SystemStore& st
   ASPEN_CO_TRY(const kv::GetReply got, co_await store.get(cx, {actor_key(actor)}));
   if (!got.record) co_return StoredActor{.row = {.kind = actor.kind}};
   ASPEN_CO_TRY(StoredActor stored, parse_actor(actor.name, *got.record));
+  stored.read_revision = got.revision;
   ASPEN_CO_CHECK(check_actor_kind(actor, stored.row));
   co_return stored;
 }

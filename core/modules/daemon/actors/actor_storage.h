@@ -34,6 +34,7 @@ struct StoredActor {
   ActorRevision at = {};
   size_t bytes = 0;  // of the stored row
   ActorArchive archive = {};
+  uint64_t read_revision = 0;  // of the store; 0 without a row
 };
 
 struct ActorAlarm {
