@@ -286,7 +286,10 @@ Result<> DataDir::claim(const std::string& path) const {
     if (size < 0) return io_error("cannot read", owner_path);
     found.resize(static_cast<size_t>(size));
     if (found == owner) return {};
-    return fail(Code::WRONG_NODE, "{} belongs to {}, not to {}", path, found, owner);
+    return fail(Code::WRONG_NODE,
+                "{} belongs to {}, not to {}; if only its file OWNER is damaged, copy that from another "
+                "folder of this node",
+                path, found, owner);
   }
   std::error_code error;
   for (const fs::directory_entry& entry : fs::directory_iterator(path, error)) {
