@@ -1,9 +1,12 @@
 """A program outlives its cluster. After a restore with kept tickets, each of its objects goes on from the backup."""
 
+import signal
+import subprocess
+
 import aspen
 import pytest
 from members_support import Members, until
-from running.demo_support import Node
+from running.demo_support import WORK, Node
 
 WAIT = 60
 
@@ -115,5 +118,30 @@ def test_a_policy_that_was_removed_after_the_backup_is_enforced_again(tmp_path):
             clusters.append(restore(old, tmp_path / "backup", tmp_path / "new"))
             until(is_refused)
     finally:
+        for cluster in clusters:
+            cluster.stop()
+
+
+def test_a_program_whose_ticket_the_restored_cluster_refuses_takes_the_one_in_its_file(tmp_path):
+    clusters = [old := Members(tmp_path)]
+    old.add()
+    first, second = (old.json("ticket", "create", "--role", "client")["ticket"] for _ in range(2))
+    (file := tmp_path / "program.ticket").write_text(first)
+    old.json("backup", tmp_path / "backup")
+    source = f"import aspen; node = aspen.connect('@{file}', defaults='0.5'); print(flush=True); input()\n"
+    source += f"node.kv.put('after', 'x', timeout={WAIT})"
+    program = subprocess.Popen([f"{WORK}/venv/bin/python", "-c", source], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    try:
+        program.stdout.readline()
+        program.send_signal(signal.SIGSTOP)
+        old.all[0].kill()
+        clusters.append(new := restore(old, tmp_path / "backup", tmp_path / "new"))
+        file.write_text(second)
+        new.json("ticket", "revoke", first)
+        program.send_signal(signal.SIGCONT)
+        program.communicate(b"\n", timeout=2 * WAIT)
+        assert program.returncode == 0
+    finally:
+        program.kill()
         for cluster in clusters:
             cluster.stop()

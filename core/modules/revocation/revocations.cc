@@ -305,12 +305,15 @@ void RevocationDriver::connection_ended(const NodeId& peer, const Error& why) {
   if (net::Connection* newer = context_.peers.find(peer)) connection_began(*newer);
   const std::optional<Mention> revoked = mention_of(Reason::revoked, why.message);
   if (!revoked) return;
+  std::optional<std::string> refused;
   for (const std::string& id : own_.ids()) {
-    if (!refusal_ && revoked->before.ends_with(id) && is_member(peer))
-      refusal_ = Refusal{id, context_.executor.now()};
+    if (!refused && revoked->before.ends_with(id)) refused = id;
   }
-  // At once, or the members would refuse the next dial, and with it the requests that wait for it.
-  if (refusal_) own_.replace_revoked(std::string(refusal_->id));
+  if (refused && !refusal_ && is_member(peer)) refusal_ = Refusal{*refused, context_.executor.now()};
+  if (refusal_) refused = refusal_->id;
+  // At once, or the members would refuse the next dial, and with it the requests that wait for it. The
+  // members of a restored cluster are unknown here, and another ticket does no harm if a stranger lies.
+  if (refused) own_.replace_revoked(*refused);
 }
 
 // A revoked node is not sent the list, so it goes by a member's refusal. That member may itself be revoked
