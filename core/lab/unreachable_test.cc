@@ -240,6 +240,23 @@ TEST_F(UnreachableTest, AQuickJobCostsTwoLogEntries) {
   EXPECT_LT(cluster_.leader()->replica()->machine().applied() - before, (2 * kJobs) + (kJobs / 2));
 }
 
+TEST_F(UnreachableTest, AFlushFailsIfNoMemberHasTheMessageToRetain) {
+  Machine& publisher = join(kDialable);
+  ASSERT_TRUE(retain(publisher));
+  publish(publisher, "early");
+  world_.run_for(kSecond);
+  for (size_t i = 0; i < cluster_.size(); ++i) cluster_.member(i).pause();
+  publish(publisher, "late");
+  const Result<> flushed =
+      with<Channels>(publisher, [](Channels& channels, rt::Cx& cx) -> rt::Task<Result<>> {
+        module::Ordered<> flush = channels.flush_with(false, "");
+        co_return co_await flush(cx);
+      });
+  for (size_t i = 0; i < cluster_.size(); ++i) cluster_.member(i).resume();
+  ASSERT_FALSE(flushed);
+  EXPECT_EQ(flushed.error().code, Code::UNAVAILABLE);
+}
+
 TEST_F(UnreachableTest, APublisherThatResumesKnowsWhoSubscribedDuringItsPause) {
   Machine& publisher = join(kDialable);
   Machine& subscriber = join(kDialable);

@@ -231,7 +231,7 @@ bool Outbox::has_rivals() const {
 Outbox::Shortfall Outbox::shortfall(uint64_t sequence, TimeNs now) const {
   const auto due = [sequence](const Feed::Entry& entry) { return entry.payload->sequence <= sequence; };
   const auto lacks = [&](const auto& one) {
-    return !one.second.terms.keeper && std::ranges::any_of(one.second.queue, due);
+    return (!one.second.terms.keeper || cut_off()) && std::ranges::any_of(one.second.queue, due);
   };
   if (bytes_ == 0 || !seems_alive() || std::ranges::none_of(feeds_, lacks)) return Shortfall::none;
   const bool is_silent = liveness_ != net::Liveness::answering && unresponsive(now - kUnreachedTime);

@@ -98,7 +98,8 @@ class Outbox {
   // Whether a flush has to wait for a message up to `sequence`; with `handled`, also for a group member's
   // acknowledgement. Only reliable feeds wait for an unresponsive node.
   bool holds(uint64_t sequence, bool handled, TimeNs now) const;
-  // For the messages up to `sequence` of a program's subscriptions.
+  // For the messages up to `sequence` of a program's subscriptions. Retained ones count too if no member has
+  // them.
   Shortfall shortfall(uint64_t sequence, TimeNs now) const;
   // Tells the program what is lost because this node closes.
   void report_undelivered() const;
