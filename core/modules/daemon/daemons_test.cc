@@ -87,6 +87,38 @@ TEST_F(EmbeddedDaemons, SubscriptionsAreDurableAndReportAGap) {
   EXPECT_TRUE(eventually([&] { return only_.call("?") == "a(missed 2)d"; })) << only_.call("?");
 }
 
+TEST_F(EmbeddedDaemons, TheRetryOfAMessageReportsTheGapBeforeIt) {
+  ASSERT_EQ(only_.subscribe("news/>"), "ok");
+  only_.publish({"a"});
+  EXPECT_TRUE(eventually([&] { return only_.call("?") == "a"; }));
+  only_.unregister();
+  only_.publish({"b"});
+  only_.host();
+  EXPECT_EQ(only_.call("?"), "a");
+  only_.publish({"!"});
+  ASSERT_TRUE(eventually([&] { return !only_.quarantined().empty(); }));
+  ASSERT_TRUE(only_.invoke(&Daemons::retry, DaemonNode::kPatience, "d", only_.quarantined()[0].id, kAnyLife));
+  EXPECT_EQ(only_.call("?"), "a(missed 1)!(missed 1)!");
+}
+
+TEST_F(EmbeddedDaemons, AnOverflowCostsAVolatileDaemonOnlyMessages) {
+  const auto disconnect = [](channel::Channels& channels, rt::Cx& cx) {
+    return channels.set_policy(cx, "news/>",
+                               {.overflow = channel::Overflow::disconnect, .queue_messages = 2});
+  };
+  ASSERT_TRUE(only_.with<channel::Channels>(disconnect));
+  ASSERT_EQ(only_.spawn_with({.settings = {.is_volatile = true, .checkpoint_interval = 3600 * kSecond}}, "v"),
+            "ok");
+  ASSERT_EQ(only_.subscribe("news/>", "v"), "ok");
+  EXPECT_EQ(only_.call("kept,", "v"), "1");
+  only_.publish(std::vector<Bytes>(100, "m"));
+  EXPECT_TRUE(eventually([&] {
+    only_.publish({"z"});
+    return only_.call("?", "v").ends_with("z");
+  }));
+  EXPECT_THAT(only_.call("?", "v"), testing::ContainsRegex("^kept,m+.missed"));
+}
+
 // One member and two storeless hosts; the daemon starts on the first.
 class HostedDaemons : public node::ClusterTest {
  protected:

@@ -194,7 +194,7 @@ TEST_F(Delivery, ATargetDropsTheMessagesThatItsSourceLogged) {
   feed.replayed(logged);
   feed.receive(message(3));
   feed.receive(message(7));
-  feed.open(1, 2, {NodeId()});
+  feed.open(1, {NodeId()});
   const Batch fresh = inbox_.seal();
   ASSERT_EQ(fresh.inputs.size(), 1U);
   EXPECT_EQ(fresh.inputs[0].sequence, 7U);
@@ -205,7 +205,7 @@ TEST_F(Delivery, APublisherThatMissedTheMoveReportsItsGapOnce) {
   Feed feed(inbox_);
   ASSERT_TRUE(inbox_.replay({1, 1, {message(1)}}));
   inbox_.set_epoch(2);
-  feed.open(1, 2, {});
+  feed.open(1, {});
   for (const uint64_t sequence : {4, 9}) feed.receive(message(sequence));
   const Batch fresh = inbox_.seal();
   EXPECT_EQ(fresh.inputs.at(0).missed, 2U);

@@ -22,7 +22,7 @@ bool Feed::logged(const Input& message) const {
 void Feed::receive(Input message) {
   if (logged(message)) return;
   if (restart_epoch_) {
-    const uint64_t gap_epoch = unreached_.contains(message.origin.node) ? epoch_ : *restart_epoch_;
+    const uint64_t gap_epoch = gaps_.erase(message.origin) > 0 ? UINT64_MAX : *restart_epoch_;
     return inbox_.offer_message(std::move(message), gap_epoch);
   }
   held_bytes_ += held_.emplace_back(std::move(message)).cost();
@@ -35,11 +35,16 @@ void Feed::replayed(const Batch& batch) {
   for (; !held_.empty() && logged(held_.front()); held_.pop_front()) held_bytes_ -= held_.front().cost();
 }
 
-void Feed::open(uint64_t restart_epoch, uint64_t epoch, const std::set<NodeId>& reached) {
+void Feed::note_gap(uint64_t subscription) {
+  for (const Origin& origin : inbox_.publishers()) {
+    if (origin.subscription == subscription) gaps_.insert(origin);
+  }
+}
+
+void Feed::open(uint64_t restart_epoch, const std::set<NodeId>& reached) {
   restart_epoch_ = restart_epoch;
-  epoch_ = epoch;
-  for (const NodeId& node : inbox_.publishers()) {
-    if (!reached.contains(node) && !ASPEN_MUTANT("daemon-move-hides-gap")) unreached_.insert(node);
+  for (const Origin& origin : inbox_.publishers()) {
+    if (!reached.contains(origin.node) && !ASPEN_MUTANT("daemon-move-hides-gap")) gaps_.insert(origin);
   }
   for (Input& message : std::exchange(held_, {})) receive(std::move(message));
 }

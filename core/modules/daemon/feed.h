@@ -20,16 +20,17 @@ class Feed {
   void receive(Input message);
   void replayed(const Batch& batch);
   // The whole log has been replayed. Only the publishers in `reached` are known to have had a subscription
-  // throughout the move to this `epoch`.
-  void open(uint64_t restart_epoch, uint64_t epoch, const std::set<NodeId>& reached);
+  // throughout the move to this host.
+  void open(uint64_t restart_epoch, const std::set<NodeId>& reached);
+  // That subscription was opened again.
+  void note_gap(uint64_t subscription);
 
  private:
   bool logged(const Input& message) const;
 
   Inbox& inbox_;
   std::optional<uint64_t> restart_epoch_;  // set once open
-  uint64_t epoch_ = 0;
-  std::set<NodeId> unreached_;
+  std::set<Origin> gaps_;                  // the next message of each counts all since its last one as missed
   std::deque<Input> held_;
   size_t held_bytes_ = 0;
   // The latest replayed message of each publisher. Unlike the Inbox's table it never evicts; it is bounded

@@ -37,7 +37,7 @@ class Inbox {
              Share share = kMembersShare);
   // Offers a timer, a signal, a record of a log or a retried input.
   void offer_own(Input input);
-  std::set<NodeId> publishers() const { return accepted_senders_.publishers(); }
+  std::vector<Origin> publishers() const { return accepted_senders_.publishers(); }
   // Offers a channel message. Messages published between the last one before `restart_epoch` and this one
   // are counted as missed.
   void offer_message(Input message, uint64_t restart_epoch);

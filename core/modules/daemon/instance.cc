@@ -120,7 +120,7 @@ rt::Task<Result<>> Instance::run(rt::Cx& cx) {
   pause_ = cx.now() - acquire_began_;
   core_.defer_timers();
   std::erase_if(reached_, [this](const NodeId& node) { return !is_answering(services_.mesh.peer(node)); });
-  feed_.open(from_.record.restart_epoch, owner_.epoch, std::exchange(reached_, {}));
+  feed_.open(from_.record.restart_epoch, std::exchange(reached_, {}));
   deliveries_.start();
   commit_inputs();
   if (how_ == Start::standby)
@@ -271,11 +271,31 @@ rt::Task<Result<uint32_t>> Instance::await_allowance(rt::Cx& cx) {
   co_return allowance();
 }
 
+// A policy has disconnected it. A restart would also cost a volatile daemon its state.
+rt::Task<Result<>> Instance::reopen_subscription(rt::Cx& cx, size_t index) {
+  const std::string pattern = from_.record.subscriptions.at(index);
+  report_loss(
+      "{} was too slow for the policy on {:?}, and lacks messages; to miss nothing, follow an event log",
+      label(name_), pattern);
+  services_.channels.close(subscriptions_[index]);
+  ASPEN_CO_TRY(const uint64_t subscription, co_await open_subscription(cx, pattern));
+  subscriptions_[index] = subscription;
+  if (ended_) services_.channels.close(subscription);
+  feed_.note_gap(index + 1);
+  co_return Result<>();
+}
+
 rt::Task<Result<>> Instance::read_subscription(rt::Cx& cx, size_t index) {
   const std::string pattern = from_.record.subscriptions.at(index);
   for (;;) {
     ASPEN_CO_TRY(const uint32_t allowance, co_await await_allowance(cx));
-    ASPEN_CO_TRY(auto messages, co_await services_.channels.next(cx, subscriptions_[index], allowance));
+    auto read = co_await services_.channels.next(cx, subscriptions_[index], allowance);
+    if (!read && read.error().code == code::BACKPRESSURE && serving() &&
+        !ASPEN_MUTANT("daemon-restarts-at-overflow")) {
+      ASPEN_CO_CHECK(co_await reopen_subscription(cx, index));
+      continue;
+    }
+    ASPEN_CO_TRY(auto messages, std::move(read));
     if (messages.empty()) co_return fail(kFenced, "its subscription was closed");
     for (channel::Message& message : messages) {
       if (refuses(pattern, message)) continue;

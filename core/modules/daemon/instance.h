@@ -153,6 +153,7 @@ class Instance : public std::enable_shared_from_this<Instance> {
   rt::Task<Result<uint64_t>> open_subscription(rt::Cx& cx, std::string pattern);
   void start_reading(uint64_t subscription, const std::string& pattern);
   rt::Task<Result<>> read_subscription(rt::Cx& cx, size_t index);
+  rt::Task<Result<>> reopen_subscription(rt::Cx& cx, size_t index);
   // Waits until a subscription may read, and returns how many events.
   rt::Task<Result<uint32_t>> await_allowance(rt::Cx& cx);
   Work work(WorkKind kind, Bytes data = {}) const;

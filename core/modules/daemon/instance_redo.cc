@@ -36,6 +36,7 @@ rt::Task<Result<>> Instance::redo_input(rt::Cx& cx, Quarantined row) {
   if (!serving() || closing_ || core_.inbox.full())
     co_return fail(kFenced, "it is restarting, or its mailbox is full");
   Input input{.channel = std::move(row.input.channel),
+              .missed = row.input.missed,
               .data = std::move(row.input.data),
               .headers = std::move(row.input.headers),
               .retries = row.id};

@@ -50,12 +50,12 @@ const Mark* SenderTable::find_log(uint64_t subscription) const {
   return nullptr;
 }
 
-std::set<NodeId> SenderTable::publishers() const {
-  std::set<NodeId> nodes;
+std::vector<Origin> SenderTable::publishers() const {
+  std::vector<Origin> origins;
   for (const auto& [origin, mark] : latest_) {
-    if (origin.subscription != 0 && !origin.is_log()) nodes.insert(origin.node);
+    if (origin.subscription != 0 && !origin.is_log()) origins.push_back(origin);
   }
-  return nodes;
+  return origins;
 }
 
 void SenderTable::release(const Mark& outlived) {

@@ -34,8 +34,8 @@ class SenderTable {
   const Mark* find_source(const Origin& origin) const;
   // The same for the log of that subscription.
   const Mark* find_log(uint64_t subscription) const;
-  // The nodes whose channel messages it has.
-  std::set<NodeId> publishers() const;
+  // The origins whose channel messages it has.
+  std::vector<Origin> publishers() const;
   const std::map<Origin, Mark>& outlived() const { return outlived_; }
   // Does nothing if its origin has sent more since.
   void release(const Mark& outlived);
