@@ -187,6 +187,11 @@ void Instance::finish(Result<Bytes> result, std::vector<Effect> effects) {
     return advance();
   }
   if (!owns()) {
+    if (following() && verdict.kind == Verdict::Kind::diverge) {
+      report_loss(
+          "the standby of {} has diverged, and so would a failover: {:?}; make `process` deterministic",
+          label(name_), verdict.reason);
+    }
     return end(verdict.kind == Verdict::Kind::diverge
                    ? Error(kDiverged, verdict.reason)
                    : Error(kFenced, "it exited or crashed during the replay"));
