@@ -62,6 +62,14 @@ def table_of(rows: Rows) -> str:
     return markdown(table)
 
 
+def trains_sentence(rows: Rows) -> str:
+    ratios = [one["trains"]["per second"] / one["ordinary packets"]["per second"] for one in rows.values()]
+    return (
+        f"In {len(ratios)} conditions, the rate with trains is {min(ratios):.2f} to {max(ratios):.2f} times "
+        "that with ordinary packets."
+    )
+
+
 def filled(page: str, blocks: Mapping[str, str]) -> str:
     for name, text in blocks.items():
         before, mark, rest = page.partition(f"<!-- written by bench/publish: {name} -->\n")
@@ -91,6 +99,7 @@ def write(documents: Mapping[str, Any], folder: Path) -> None:
     peers = {row: rows["distance"].pop(row) for row in list(rows["distance"]) if row.startswith("memory")}
     rows["logs"] = rows.pop("event_logs") | rows.pop("coordination")
     blocks |= {name: table_of(each) for name, each in (rows | {"memory": peers}).items()}
+    blocks["trains"] = trains_sentence(rows["trains"])
     (folder / "docs/reference").mkdir(parents=True, exist_ok=True)
     machine = documents["vs_grpc"]["machine"].partition(" TCP's")[0]
     summary = {"headlines": f"{markdown(headlines.table())}\n\n{machine}"}
