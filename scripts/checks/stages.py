@@ -45,9 +45,11 @@ LARGE = {
     "layer_sql_random_long_test": "",
     "released_tests": "",
     "simulated_year": "",
+    "test_cache_example": "readme restore",
     "test_daemons": "frozen_host quarantined timers_resume",
     "test_mass_restore": "",
     "test_races": "",
+    "test_seats_example": "readme restore",
     "test_simulation": "finds_a_bug test_go",
     "test_wasmtime_releases": "",
 }
