@@ -201,6 +201,17 @@ TEST_F(Delivery, ATargetDropsTheMessagesThatItsSourceLogged) {
   EXPECT_EQ(fresh.inputs[0].missed, 0U);
 }
 
+TEST_F(Delivery, AGapInAnotherDaemonsOutputsCountsAlthoughThatOneHasMoved) {
+  const auto output = [](uint64_t host, uint64_t number) {
+    return Input{
+        .origin = {.session = host, .subscription = 1}, .sequence = 1, .source = Source{"a", 1, number}};
+  };
+  ASSERT_TRUE(inbox_.replay({1, 1, {output(1, 8)}}));
+  inbox_.set_epoch(2);
+  inbox_.offer_message(output(2, 14), 2);
+  EXPECT_EQ(inbox_.seal().inputs.at(0).missed, 5U);
+}
+
 TEST_F(Delivery, APublisherThatMissedTheMoveReportsItsGapOnce) {
   Feed feed(inbox_);
   ASSERT_TRUE(inbox_.replay({1, 1, {message(1)}}));

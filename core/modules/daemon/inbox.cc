@@ -121,18 +121,20 @@ void Inbox::answer_duplicate(const InputId& id, bool wants_reply, Respond respon
 }
 
 void Inbox::offer_message(Input message, uint64_t restart_epoch) {
+  // An output also counts those that the earlier hosts of its daemon have published.
+  const Mark* output = latest_of_source(message);
+  const uint64_t outputs_between =
+      message.source && !repeats_source(message)
+          ? message.source->sequence - (output != nullptr ? output->sequence : 0) - 1
+          : 0;
   if (const Mark* latest = accepted_senders_.find(message.origin)) {
     if (message.sequence <= latest->sequence) return;
     const uint64_t between = message.sequence - latest->sequence - 1;
-    // An output also counts those that the earlier hosts of its daemon have lost.
-    const Mark* output = latest_of_source(message);
-    const uint64_t outputs_between =
-        message.source && !repeats_source(message)
-            ? message.source->sequence - (output != nullptr ? output->sequence : 0) - 1
-            : 0;
     message.missed = std::max(latest->epoch < restart_epoch ? between : 0,
                               std::min(message.missed, std::max(between, outputs_between)));
   }
+  if (output != nullptr && output->epoch < restart_epoch && !ASPEN_MUTANT("daemon-gap-ends-with-host"))
+    message.missed = std::max(message.missed, outputs_between);
   offer_own(std::move(message));
 }
 
