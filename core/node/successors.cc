@@ -143,8 +143,11 @@ void Successors::consider_neighbours() {
 }
 
 rt::Task<Result<>> Successors::examine(rt::Cx& cx, crypto::TicketPeer peer) {
+  const crypto::GrantChain dialed_with = context_.identity.chain;
   while (context_.peers.find(peer.node) == nullptr) {
     if (const std::optional<Error>& why = examined_[peer.address].dial_error) {
+      if (!std::ranges::equal(dialed_with, context_.identity.chain))
+        co_return fail(Code::UNAVAILABLE, "has yet to see this node's new ticket");
       if (why->code == Code::PERMISSION_DENIED && cx.now() >= log_at_ &&
           !node_.roster().config.members.empty()) {
         log_at_ = cx.after(kSightingLogPeriod);
