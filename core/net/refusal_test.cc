@@ -121,9 +121,11 @@ TEST_F(RefusalTest, NobodyThere) {
   ASSERT_TRUE(silent);
   std::string address = (*silent)->local_address().to_string();
   ASSERT_TRUE(a.endpoint->connect(b.id(), address));
-  ASSERT_TRUE(run_until(loop, [&] { return !a.disconnected.empty(); }, kSecond));
+  // A thread whose timers are late allows a handshake up to 10 s more.
+  ASSERT_TRUE(run_until(loop, [&] { return !a.disconnected.empty(); }, 15 * kSecond));
   EXPECT_EQ(a.disconnected[0].second.code, Code::UNAVAILABLE);
   EXPECT_TRUE(a.disconnected[0].second.retryable());
+  EXPECT_THAT(a.disconnected[0].second.message, HasSubstr("within 200 ms"));
   EXPECT_THAT(a.disconnected[0].second.message, HasSubstr(address));
 }
 
