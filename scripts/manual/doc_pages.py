@@ -9,7 +9,7 @@ from pathlib import Path
 FENCE = r"^ *```(?P<language>[^\n]*)\n(?P<code>.*?)^ *```$"
 TAB = re.compile(r"<details(?: open)?><summary>(?P<label>[^<]*)</summary>\n(?P<body>.*?)</details>\n*", re.DOTALL)
 PARTS = re.compile(
-    r"(?:^<!-- from: (?P<source>\S+) -->\n)?"
+    r"(?:^<!-- (?:from: (?P<source>\S+)|(?P<beside>runs beside the next)) -->\n)?"
     + FENCE
     + r"|^<!-- prints: (?P<prints>[^\n]*) -->$|^(?P<section>## )|^(?P<indented> {4})(?!make )",
     re.MULTILINE | re.DOTALL,
@@ -28,12 +28,13 @@ class Snippet:
     code: str
     output: str | None = None
     source: str | None = None  # the file of the repository that it is an excerpt of
+    server: "Snippet | None" = None  # runs while this one does
 
 
 def snippets(text: str) -> list[Snippet]:
     """All code but indented `make` commands. A snippet's output is the next `text` block of its section."""
     found: list[Snippet] = []
-    settled = 0
+    settled, is_after_server = 0, False
     for part in PARTS.finditer(text):
         if part["section"]:
             settled = len(found)
@@ -43,7 +44,9 @@ def snippets(text: str) -> list[Snippet]:
             settled = len(found)
         else:
             line = text.count("\n", 0, part.start()) + 1
-            found.append(Snippet(line, part["language"] or "", part["code"] or "", source=part["source"]))
+            server = found.pop() if is_after_server else None
+            found.append(Snippet(line, part["language"] or "", part["code"] or "", None, part["source"], server))
+            settled, is_after_server = min(settled, len(found) - 1), bool(part["beside"])
     return found
 
 

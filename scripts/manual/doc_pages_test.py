@@ -14,6 +14,12 @@ class PagesTest(unittest.TestCase):
         found = [(each.line, each.language, each.code, each.output) for each in snippets(page)]
         self.assertEqual(found, [(1, "sh", "a\n", None), (5, "go", "    b\n", "out\n"), (8, "c", "c\n", "out\n")])
 
+    def test_a_server_belongs_to_the_next_snippet_and_has_its_own_output(self):
+        page = "<!-- runs beside the next -->\n```js\na\n```\n```text\nup\n```\n```go\nb\n```\n```text\nout\n```\n"
+        [client] = snippets(page)
+        self.assertEqual((client.code, client.output), ("b\n", "out\n"))
+        self.assertEqual((client.server.code, client.server.output), ("a\n", "up\n"))
+
     def test_only_make_commands_are_skipped(self):
         found = snippets("    make test\n    aspen status\n```\nx\n```\n")
         self.assertEqual([(each.line, each.language) for each in found], [(2, ""), (3, "")])
