@@ -2,8 +2,12 @@
 
 A closed loop measures the capacity of each row. Then one client starts operations at a multiple of that rate, each with
 a timeout of 1 s. "per second" and the latencies are of useful work: replies within their deadline. The goals are 80% of
-the peak at 10x, and normal latency within 1 s of the load's end. docs/reference/benchmarks.md explains the rows and the
-columns. The default is one round of 3 s.
+the peak at 10x, and normal latency within 1 s of the load's end. docs/reference/benchmarks.md explains the rows.
+The default is one round of 3 s.
+
+"refused" is OVERLOADED and BACKPRESSURE, "timed out" is DEADLINE_EXCEEDED and late replies, and "failed" is other
+errors. "offered" counts the operations that the client really started, and "generator CPU %" is the share of one core
+that it used to start them.
 
 With --baseline it compares the rates of small puts, gets, calls and channel messages with those of another build, in 7
 alternating rounds of 1.5 s. The goal is 95%.

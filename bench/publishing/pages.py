@@ -1,14 +1,16 @@
 """Writes the results of bench/publish between the markers of docs/reference/benchmarks.md and README.md."""
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
 from comparisons import cold_store
 from measuring.harness import HEADINGS, number
+from publishing import summaries
 from publishing.chart import draw
 from publishing.headlines import Headlines, Rows
+from publishing.summaries import markdown
 from measuring.report import ROOT
 
 
@@ -48,11 +50,6 @@ def store_rows(document: Any) -> Rows:
     return rows
 
 
-def markdown(table: Sequence[Sequence[str]]) -> str:
-    head, *lines = ("| " + " | ".join(cells) + " |" for cells in table)
-    return "\n".join([head, "|" + "---|" * len(table[0]), *lines])
-
-
 def table_of(rows: Rows) -> str:
     headings = list(dict.fromkeys(name for systems in rows.values() for one in systems.values() for name in one))
     table = [["", "", *headings]]
@@ -60,14 +57,6 @@ def table_of(rows: Rows) -> str:
         for place, (system, one) in enumerate(systems.items()):
             table.append(["" if place else row, system, *(number(one[h]) if h in one else "" for h in headings)])
     return markdown(table)
-
-
-def trains_sentence(rows: Rows) -> str:
-    ratios = [one["trains"]["per second"] / one["ordinary packets"]["per second"] for one in rows.values()]
-    return (
-        f"In {len(ratios)} conditions, the rate with trains is {min(ratios):.2f} to {max(ratios):.2f} times "
-        "that with ordinary packets."
-    )
 
 
 def filled(page: str, blocks: Mapping[str, str]) -> str:
@@ -90,7 +79,7 @@ def merged(benchmarks: Iterable[Rows]) -> Rows:
 
 def write(documents: Mapping[str, Any], folder: Path) -> None:
     """Reads the repository's pages, and writes them under `folder`."""
-    rows = {name: rows_of(name, document) for name, document in documents.items()}
+    rows = {name: rows_of(name, document) for name, document in documents.items() if name not in summaries.OF}
     rows["vs_release"] = {
         goal["row"]: {HEADINGS[goal["figure"]]: {"to 0.4": goal["ratio"]}} for goal in documents["vs_release"]["goals"]
     }
@@ -98,8 +87,8 @@ def write(documents: Mapping[str, Any], folder: Path) -> None:
     blocks = {"machine": " ".join(dict.fromkeys(document["machine"] for document in documents.values()))}
     peers = {row: rows["distance"].pop(row) for row in list(rows["distance"]) if row.startswith("memory")}
     rows["logs"] = rows.pop("event_logs") | rows.pop("coordination")
-    blocks |= {name: table_of(each) for name, each in (rows | {"memory": peers}).items()}
-    blocks["trains"] = trains_sentence(rows["trains"])
+    blocks |= {name: table_of(each) for name, each in (rows | {"peers": peers}).items()}
+    blocks |= {name: summarize(documents[name]) for name, summarize in summaries.OF.items()}
     (folder / "docs/reference").mkdir(parents=True, exist_ok=True)
     machine = documents["vs_grpc"]["machine"].partition(" TCP's")[0]
     summary = {"headlines": f"{markdown(headlines.table())}\n\n{machine}"}
