@@ -340,6 +340,7 @@ export class KV {
   /**
    * The entries of a value, or of several, by value and then by key; all of one revision. A key with
    * several values comes once for each. Fails with NOT_FOUND. It waits while the index is being built.
+   * Among equal numbers, those written as integers come first.
    */
   scanIndex(name: string, options?: IndexScanOptions): AsyncGenerator<IndexEntry, void, undefined> & AtRevision;
   /** The prefix that a path of names stands for. Fails with NOT_FOUND, ALREADY_EXISTS, INVALID_ARGUMENT (the layer). */

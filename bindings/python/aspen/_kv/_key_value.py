@@ -316,7 +316,7 @@ class KeyValue(Namespace):
         """The entries of one value, or of those from `start` to `end` (exclusive), by value and then by key.
 
         All are of one `.revision`, as in `range`. A key with several values comes once for each. Errors: NotFound. It
-        waits while the index is being built.
+        waits while the index is being built. Among equal numbers, those written as integers come first.
         """
         scan = _index.IndexScan(self._node, name, value, start, end, limit, reverse, keys_only, timeout)
         return Items(self._node, scan)
