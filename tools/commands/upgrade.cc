@@ -39,7 +39,7 @@ Result<int> run_upgrade(const Common& common, decltype(&aspen_upgrade_hold) chan
 void add_upgrade(Program& program) {
   CLI::App* group = program.group(
       "upgrade", "upgrade so that the previous release can be put back",
-      "A member can run any release that supports the cluster version (docs/operating/operation.md).");
+      "A member can run any release that supports the cluster version (docs/operating/upgrading.md).");
   const auto add = [&](const std::string& name, const char* description,
                        decltype(&aspen_upgrade_hold) change) {
     program.add_network(
