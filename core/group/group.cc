@@ -180,7 +180,7 @@ void Group::remove(const NodeId& node, std::move_only_function<void(Result<Membe
   if (check_resignation && going != nullptr && going->role == raft::MemberRole::voter) {
     if (const Result<> may = check_resignation(); !may) return done(std::unexpected(may.error()));
   }
-  check_quorum(**members, [this, node, rest = **members, done = std::move(done)](Result<> quorum) mutable {
+  auto take_out = [this, node, rest = **members, done = std::move(done)](Result<> quorum) mutable {
     if (!quorum) {
       return done(fail(quorum.error().code, "without {} {}", node.to_string(), quorum.error().message));
     }
@@ -194,7 +194,8 @@ void Group::remove(const NodeId& node, std::move_only_function<void(Result<Membe
             log(LogLevel::info, "{} was taken out of group {}", node.short_string(), group);
           done(MemberRemoved{.was_member = true});
         });
-  });
+  };
+  check_quorum(**members, std::move(take_out), !ASPEN_MUTANT("replicas-resignation-starves"));
 }
 
 void Group::change_to(const std::vector<raft::Member>& members) {
@@ -214,13 +215,15 @@ void Group::remove_itself(std::move_only_function<void(Result<MemberRemoved>)> d
            });
 }
 
-void Group::check_quorum(std::vector<raft::Member> members, raft::Driver::ReadReady done) {
-  if (check_) return done(fail(Code::UNAVAILABLE, "another membership change is under way"));
+void Group::check_quorum(std::vector<raft::Member> members, raft::Driver::ReadReady done, bool is_requested) {
+  if (check_ && (check_->is_requested || !is_requested))
+    return done(fail(Code::UNAVAILABLE, "another membership change is under way"));
   check_ = {.before = driver_->core().config().members,
             .members = std::move(members),
             .asked = driver_->ask_members(),
             .until = executor_.now() + kAnswerTimeout,
-            .done = std::move(done)};
+            .done = std::move(done),
+            .is_requested = is_requested};
   finish_check();
 }
 

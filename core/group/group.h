@@ -138,8 +138,10 @@ class Group {
   void finish_transfer();
   void remove_itself(std::move_only_function<void(Result<MemberRemoved>)> done);
   // Calls back when the group could go on with these members, which are to be: a majority of their voters has
-  // answered since the call. Errors: UNAVAILABLE.
-  void check_quorum(std::vector<raft::Member> members, raft::Driver::ReadReady done);
+  // answered since the call. Errors: UNAVAILABLE. A requested check displaces one that the leader began by
+  // itself. The leader repeats its own without a pause, and may be waiting for the member that asks to go.
+  void check_quorum(std::vector<raft::Member> members, raft::Driver::ReadReady done,
+                    bool is_requested = false);
   void finish_check();
   rt::Executor& executor_;
   GroupOptions options_;
@@ -163,6 +165,7 @@ class Group {
     uint64_t asked;
     TimeNs until;
     raft::Driver::ReadReady done;
+    bool is_requested;
   };
   std::optional<Check> check_ = {};
 

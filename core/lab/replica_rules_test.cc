@@ -328,6 +328,17 @@ TEST_P(StoreReplicas, NoDamagedCopyIsErasedWhileTheLeadersIsDamagedToo) {
   EXPECT_THAT(problems(), HasSubstr("no intact copy"));
 }
 
+TEST_P(StoreReplicas, AReplicaResignsWhileAMoveWaitsForIt) {
+  stop(1);
+  cluster.member(1).wipe();
+  place({1, 2});
+  ASSERT_TRUE(eventually([&] { return leader() == 2; }));
+  world.run_for(5 * kSecond);
+  start(1);
+  EXPECT_TRUE(settles_on({1, 2})) << problems();
+  EXPECT_EQ(read(), written);
+}
+
 TEST_P(StoreReplicas, DamageThatTheUpkeepMeetsIsReportedAtOnce) {
   place({1});
   ASSERT_TRUE(settles_on({1})) << problems();
