@@ -18,6 +18,13 @@ using testing::StartsWith;
 
 class ScopeTest : public node::ClusterTest {
  protected:
+  explicit ScopeTest(bool upgrade_hold = false) : member_(found(upgrade_hold)) {}
+
+  DaemonNode found(bool upgrade_hold) {
+    node::NodeOptions founder = options(node::Mode::found, "db");
+    founder.upgrade_hold = upgrade_hold;
+    return DaemonNode(open(founder));
+  }
   DaemonNode client(const std::vector<std::string>& allow) {
     const std::string ticket = member_.ticket({.allow = crypto::parse_allow(allow).value()}).value();
     return DaemonNode(open(options(node::Mode::client, "", ticket)));
@@ -44,8 +51,15 @@ class ScopeTest : public node::ClusterTest {
         .state;
   }
 
-  DaemonNode member_{open(options(node::Mode::found, "db"))};
+  DaemonNode member_;
 };
+
+// Under an upgrade's hold, only a scope's owner enforces its deadline, and the error names no cause.
+class HeldScopeTest : public ScopeTest, public testing::WithParamInterface<bool> {
+ protected:
+  HeldScopeTest() : ScopeTest(GetParam()) {}
+};
+INSTANTIATE_TEST_SUITE_P(Holds, HeldScopeTest, testing::Bool());
 
 TEST_F(ScopeTest, FinishingWaitsForTheHandler) {
   DaemonNode owner = client({"job:a/"});
@@ -166,7 +180,7 @@ TEST_F(ScopeTest, TheClusterKeepsADeadlineAlthoughTheLeaseLasts) {
   EXPECT_TRUE(eventually([&] { return member_.call("?").starts_with("NOT_FOUND"); }));
 }
 
-TEST_F(ScopeTest, AtADeadlineAScopeDoesNotWaitForItsSiblingsHandler) {
+TEST_P(HeldScopeTest, AtADeadlineAScopeDoesNotWaitForItsSiblingsHandler) {
   DaemonNode owner = client({"job"});
   const uint64_t worker =
       member_.with<Jobs, uint64_t>([](Jobs& all, rt::Cx& cx) { return all.work(cx, "slow", {}); }).value();
@@ -182,7 +196,8 @@ TEST_F(ScopeTest, AtADeadlineAScopeDoesNotWaitForItsSiblingsHandler) {
   ASSERT_TRUE((member_.with<Jobs, std::vector<jobs::Request>>(take)));
   const auto result = [](Jobs& all, rt::Cx& cx) { return all.result(cx, "waiting/1"); };
   EXPECT_THAT((member_.with<Jobs, jobs::Value>(result).error().message),
-              StartsWith("job waiting/1 was cancelled, because the deadline"));
+              StartsWith(GetParam() ? "job waiting/1 was cancelled"
+                                    : "job waiting/1 was cancelled, because the deadline"));
 }
 
 TEST_F(ScopeTest, WithoutItsOwnerAnOuterJobWaitsForTheInnerHandler) {
