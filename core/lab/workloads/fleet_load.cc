@@ -204,7 +204,9 @@ rt::Task<Result<std::string>> FleetLoad::divergence(rt::Cx& cx, Visit at) {
       if (member.phase == "supervisor") continue;
       if (member.phase != "running" && member.phase != "standby")
         co_return member.name + " is " + member.phase;
-      if (member.position != members[0].position) co_return "a standby is behind";
+      if (member.position != members[0].position)
+        co_return fmt::format("a standby of {} is at {}, not {}", group.name, member.position,
+                              members[0].position);
       expected.insert(member.name);
       hosts.insert(member.host);
     }
