@@ -349,12 +349,16 @@ void WatchService::tick() {
   timer_.arm(next_multiple(executor_.now(), listening_ ? kTickPeriod : kIdleTickPeriod));
   const raft::Driver& driver = replica_.driver();
   if (driver.leader() != raft::kNobody) leader_seen_ = executor_.now();
-  if (Result<> serves = usable(); !serves) return end_all(serves.error());
+  const Result<> serves = usable();
+  if (!serves) end_all(serves.error());
+  if (!serves && ASPEN_MUTANT("node-watch-end-is-held")) return;
+  // Also on a member that cannot serve, because the end of a watch may be what waits.
   std::erase_if(held_, [this](const std::shared_ptr<Peer>& peer) {
     if (!pour(*peer)) return false;
     hold(*peer, false);
     return true;
   });
+  if (!serves) return;
   std::erase_if(kept_sets_, [](const auto& entry) { return entry.second.expired(); });
   if (hub_.size() == 0) return stop_listening();
   catch_up_with_state();

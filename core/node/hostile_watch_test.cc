@@ -51,6 +51,8 @@ class HostileWatchTest : public HostileTest {
     EXPECT_TRUE(reply) << reply.error().to_string();
     return reply ? reply->revision : 0;
   }
+
+  std::vector<TestNode> others_;  // further members
 };
 
 TEST_F(HostileWatchTest, GarbageEndsTheStreamThatCarriedIt) {
@@ -165,6 +167,27 @@ TEST_F(HostileWatchTest, OneThatDoesNotReadIsHeldAndLosesNothing) {
   RawPeer::Talk got = peer.when(talk, [&](const auto& talk) { return talk.answers.size() == frames_all; });
   EXPECT_FALSE(got.closed) << got.closed->to_string();
   for (uint64_t id = 1; id <= kWatches; ++id) EXPECT_EQ(Told(got, id).revisions, revisions) << id;
+}
+
+TEST_F(HostileWatchTest, OneThatIsHeldHearsThatItsMemberHasLostTheLeader) {
+  RawPeer peer(ticket_, crypto::kRolesAll);
+  constexpr uint64_t kWatches = 25;
+  std::vector<Bytes> frames;
+  for (uint64_t id = 1; id <= kWatches; ++id)
+    frames.push_back(encode(open_call(id, {.start = "k", .end = "l"}, limits::kWatchCreditMax)));
+  auto talk = peer.begin(kWatch, std::move(frames));
+  peer.when(talk, [](const auto& talk) { return talk.answers.size() == kWatches; });
+  peer.with_stream(talk, [](net::Stream& stream) { stream.pause(); });
+  for (int i = 0; i < 4; ++i) put("k", limits::kWatchBatchBytes);
+  for (const char* dir : {"1", "2"}) others_.push_back(open(options(Mode::join, dir, ticket_)));
+  for (TestNode& other : others_) other.close();
+  ASSERT_TRUE(eventually([&] { return refusal(peer, {}) == Code::UNAVAILABLE; }));
+  peer.with_stream(talk, [](net::Stream& stream) { stream.resume(); });
+  const auto has_ended = [](const auto& talk) {
+    return std::holds_alternative<WatchEnded>(decode_watch_news(talk.answers.back()).value());
+  };
+  EXPECT_TRUE(has_ended(peer.when(talk, has_ended)));
+  for (TestNode& other : others_) reopen(other);
 }
 
 TEST_F(HostileWatchTest, OneThatNeverTakesWhatItAskedForIsOvertaken) {
