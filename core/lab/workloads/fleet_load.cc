@@ -205,7 +205,8 @@ rt::Task<Result<std::string>> FleetLoad::divergence(rt::Cx& cx, Visit at) {
       if (member.phase != "running" && member.phase != "standby")
         co_return member.name + " is " + member.phase;
       if (member.position != members[0].position)
-        co_return fmt::format("a standby of {} is at {}, not {}", group.name, member.position,
+        co_return fmt::format("the standby of {} on {} is at {}, not {}", group.name,
+                              member.host.value_or(NodeId()).short_string(), member.position,
                               members[0].position);
       expected.insert(member.name);
       hosts.insert(member.host);

@@ -227,10 +227,16 @@ rt::Task<Result<>> Drainer::park(rt::Cx& cx, std::string kind, bool again) {
 
 rt::Task<Result<>> Drainer::wait_for_kind(rt::Cx& cx, const std::string& kind) {
   progress_at_ = cx.now();
+  uint64_t newest = 0;
   for (const TimeNs limit = cx.after(kHandOverTimeMax);;) {
     TimeNs until = has_crashed(kind) ? progress_at_ + kHandOverStallTime : 0;
     for (const auto& [name, instance] : host_.instances()) {
       if (instance->kind() != kind || instance->following()) continue;
+      // Each restart brings a bad event nearer to its quarantine.
+      if (instance->owner().instance > newest && !ASPEN_MUTANT("daemon-close-ignores-restarts")) {
+        newest = instance->owner().instance;
+        progress_at_ = cx.now();
+      }
       // One that is idle may be waiting for its turn, and one that exits for the store.
       const bool may_wait = instance->busy_since() == kNever || instance->parked() || instance->leaving() ||
                             instance->stage() != Instance::Stage::running;
