@@ -48,7 +48,7 @@ def test_a_diverged_daemon_is_reported_until_it_is_accepted(shell: Shell, progra
 
     old.kill()
     until(shell.findings, lambda rows: rows[0][0] == "warning" and "it has no host" in rows[0][1])
-    programs.start("python", "till_host", 2)
+    new = programs.start("python", "till_host", 2)
     problem = shell.wait_for_phase("shop", "diverged")["problem"]
     assert shell.findings() == [("failure", problem)] and problem.startswith('daemon "shop" has diverged')
     assert shell("health") == "healthy\n"
@@ -74,6 +74,8 @@ def test_a_diverged_daemon_is_reported_until_it_is_accepted(shell: Shell, progra
     assert shell("daemon", "call", "shop", 100) == "196"
     assert [row["target"] for row in shell.json("audit")["entries"] if row["action"] == "accept"] == ["shop"]
     shell.wait_for_gauge("diverged", [0] * 4)
+    shell("daemon", "stop", "shop")
+    new.communicate(timeout=60)
 
 
 @pytest.mark.long
