@@ -28,6 +28,7 @@ LARGE = {
     "bench_mesh": "",
     "explorer_long": "",
     "full_disk": "one_of_them",
+    "kv_long": "",
     "lab_long": "",
     "layer_ci_projects_long_test": "static_site",
     "layer_ci_pushes_long_test": "",
