@@ -54,7 +54,9 @@ string choose_backup(const Repository& repository, const SourcePlan& plan) {
     if (std::optional<Lineage> lineage = repository.lineage(id)) backups[id] = *std::move(lineage);
   }
   string newest = newest_in(recipes);
-  if (plan.is_for_cluster && backups.contains(newest) && group_by_history(backups).size() > 1) {
+  // The descendant may be a rehearsal.
+  if (plan.is_for_cluster && backups.contains(newest) && group_by_history(backups).size() > 1 &&
+      newest_succeeds_all(backups)) {
     keep_own(backups, plan.connect());
     newest = backups.rbegin()->first;
   }
