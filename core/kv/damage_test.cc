@@ -149,6 +149,24 @@ TEST_F(StateDamage, ALostValueCostsOnlyItsKey) {
   EXPECT_EQ(must(scan_store(rows_->snapshot(), [] { return false; })).problems.size(), 0U);
 }
 
+TEST_F(StateDamage, AScanThatSkipsValuesNoticesThatAllTheirFilesAreGone) {
+  const auto count_losses = [this] {
+    RecordScan scan(machine_->rows(), 1, 0, RecordScan::Values::skip);
+    while (must(scan.step())) {
+    }
+    return scan.losses().count();
+  };
+  reopen();
+  EXPECT_EQ(count_losses(), 0U);
+  machine_.reset();
+  for (const auto& entry : std::filesystem::directory_iterator(dir_.path("s"))) {
+    if (entry.path().extension() == ".values" || entry.path().stem() == "VALUES")
+      std::filesystem::remove(entry);
+  }
+  reopen();
+  EXPECT_EQ(count_losses(), kLargeKeys);
+}
+
 TEST_F(StateDamage, ASalvagePassesOverADamagedBlock) {
   spoil(150);
   EXPECT_EQ(code_of(machine_->fingerprint()), Code::CORRUPT);

@@ -3,6 +3,7 @@
 #include <array>
 #include <ranges>
 
+#include "core/base/mutant.h"
 #include "core/base/printable.h"
 #include "core/base/utf8.h"
 #include "core/kv/audit.h"
@@ -72,7 +73,9 @@ Result<> RecordScan::visit(layout::RowKind kind, Keyspace keyspace) {
     ASPEN_TRY(until, layout::decode_history_end(row_->value()));
     if (until <= compacted_) return {};
   }
-  if (values_ == Values::skip) return {};
+  // If all value files and their mark are gone, an outline passes for a whole row, which only decoding
+  // refutes.
+  if (values_ == Values::skip && (row_->is_outline() || ASPEN_MUTANT("kv-scan-trusts-rows"))) return {};
   const Result<BytesView> value = row_->load();
   if (!value && value.error().code != Code::CORRUPT) return std::unexpected(value.error());
   if (kind == layout::RowKind::history) {

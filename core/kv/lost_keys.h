@@ -42,7 +42,7 @@ struct Losses {
 
 class RecordScan {
  public:
-  enum class Values : uint8_t { skip, read };
+  enum class Values : uint8_t { skip, read };  // those in value files
 
   RecordScan(std::shared_ptr<const store::Reader> rows, uint32_t generation, uint64_t compacted,
              Values values);

@@ -60,6 +60,7 @@ class LayeredIterator final : public Iterator {
   Result<> status() const override { return below_->status(); }
   std::optional<Bytes> stopped_at() const override { return stopped_at_; }
   void skip_values() override { below_->skip_values(); }
+  bool is_outline() const override { return at_ != At::above && below_->is_outline(); }
   Result<BytesView> load() override { return at_ == At::above ? value() : below_->load(); }
 
  private:

@@ -40,6 +40,7 @@ class ScratchIterator final : public Iterator {
   BytesView value() const override { return row_ ? row_->value() : base_->value(); }
   Result<> status() const override { return base_->status(); }
   void skip_values() override { base_->skip_values(); }
+  bool is_outline() const override { return !row_ && base_->is_outline(); }
   Result<BytesView> load() override { return row_ ? value() : base_->load(); }
 
  private:

@@ -97,6 +97,8 @@ class Iterator {
   virtual std::optional<Bytes> stopped_at() const { return std::nullopt; }
   // From the next move on, value() may be an outline.
   virtual void skip_values() {}
+  // Whether load() has to read more than value().
+  virtual bool is_outline() const { return false; }
   // The whole value. An error concerns only this row.
   virtual Result<BytesView> load() { return value(); }
 };

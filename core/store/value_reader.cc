@@ -41,6 +41,7 @@ class ValueIterator final : public Iterator {
   Result<> status() const override { return status_ ? stored_->status() : status_; }
   std::optional<Bytes> stopped_at() const override { return status_ ? stored_->stopped_at() : std::nullopt; }
   void skip_values() override { skips_ = true; }
+  bool is_outline() const override { return files_.parse(value_).has_value(); }
 
   Result<BytesView> load() override {
     const std::optional<ValueReference> reference = files_.parse(value_);
