@@ -85,6 +85,7 @@ def channel() -> Row:
     output = Some({"headers": [], "stamp": Some({"daemon": "room", "life": 5, "sequence": 9, "cause": b""})})
     good["output of a moved daemon"] = batch(delivery | {"targets": [resumed, resumed | {"kind": 5}], "extras": output})
     good["page with stamps"] = good["page"] | {"stamps": [{"daemon": "room", "life": 5, "sequence": 9, "cause": b""}]}
+    good["page of a copy"] = good["page with stamps"] | {"policies": 300}
     return {
         "valid": [valid("message", name, value) for name, value in good.items()],
         "invalid": [invalid("message", *row) for row in bad],

@@ -140,7 +140,12 @@ rt::Task<Result<>> ChannelJoinLoad::consume(rt::Cx& cx, Visit at) {
 
 rt::Task<Result<>> ChannelJoinLoad::publish_retained(rt::Cx& cx, Visit at) {
   channel::Channels& channels = channels_at(at);
-  if (rounds_ == 1) ASPEN_CO_CHECK(co_await channels.set_policy(cx, "kept", {.retain = kJoinRetain}));
+  if (rounds_ > 1) ASPEN_CO_CHECK(co_await channels.remove_policy(cx, "cleared"));
+  ASPEN_CO_CHECK(co_await channels.set_policy(cx, "cleared", {.retain = kJoinRetain}));
+  if (rounds_ == 1) {
+    ASPEN_CO_CHECK(co_await await_ordered(cx, channels.publish("cleared", {"old"})));
+    ASPEN_CO_CHECK(co_await channels.set_policy(cx, "kept", {.retain = kJoinRetain}));
+  }
   while (!at.dead() && retained_ < rounds_ * kJoinMessages) {
     ASPEN_CO_CHECK(co_await await_ordered(cx, channels.publish("kept", {std::to_string(retained_)})));
     ++retained_;
@@ -163,6 +168,14 @@ rt::Task<Result<>> ChannelJoinLoad::join_late(rt::Cx& cx, Visit at) {
     expected = value + 1;
   }
   ++joined_;
+  co_return Result<>();
+}
+
+rt::Task<Result<>> ChannelJoinLoad::join_cleared(rt::Cx& cx, Visit at) {
+  channel::Channels& channels = channels_at(at);
+  ASPEN_CO_TRY(const uint64_t id, co_await channels.subscribe_with(cx, "cleared", {}));
+  ASPEN_CO_TRY(const auto batch, co_await channels.next(cx, id, 1));
+  if (!batch.empty()) world_.violate(kLateJoiner, "a message has outlived the removal of its policy");
   co_return Result<>();
 }
 
@@ -205,7 +218,7 @@ void ChannelJoinLoad::check_rolling_restart() {
     world_.violate(kLateJoiner, "the retained messages are gone after a rolling restart");
 }
 
-// The member that late joiners ask is away while a publisher comes and goes.
+// The member that late joiners ask is away while a publisher comes and goes, and a policy is removed and set.
 void ChannelJoinLoad::check_absent_keeper() {
   std::map<uint64_t, size_t> keepers;  // by age
   for (size_t i = 0; i < cluster_.size(); ++i) {
@@ -234,6 +247,9 @@ void ChannelJoinLoad::check_absent_keeper() {
   start_at(absent, random, &ChannelJoinLoad::join_late);
   if (!world_.run_until([&] { return joined_ > kLateJoiners; }, kJoinTime))
     world_.violate(kLateJoiner, "a member that was away serves old retained messages");
+  for (const auto& [age, index] : keepers)
+    start_at(cluster_.member(index), random, &ChannelJoinLoad::join_cleared);
+  world_.run_for(10 * kSecond);
 }
 
 }  // namespace aspen::lab

@@ -3,7 +3,8 @@
 // - "queue group": a job reaches a second member only as a redelivery, and each job of a running publisher
 //   is handled although members crash, close and nack it.
 // - "late joiner": a consumer gets a snapshot and then every later value once. After the faults, a subscriber
-//   gets the retained messages and then every later one once, also after a rolling restart.
+//   gets the retained messages and then every later one once, also after a rolling restart. It gets none from
+//   before the removal of their policy.
 #pragma once
 
 #include <deque>
@@ -61,6 +62,7 @@ class ChannelJoinLoad {
   rt::Task<Result<>> consume(rt::Cx& cx, Visit at);
   rt::Task<Result<>> publish_retained(rt::Cx& cx, Visit at);
   rt::Task<Result<>> join_late(rt::Cx& cx, Visit at);
+  rt::Task<Result<>> join_cleared(rt::Cx& cx, Visit at);
 
   World& world_;
   Cluster& cluster_;

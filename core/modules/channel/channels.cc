@@ -26,7 +26,7 @@ class ChannelModule final : public Channels {
                   [this](bool changed) {
                     publisher_.on_policies_read(changed);
                     subscriber_.pause_for_policies();
-                    if (changed) keeper_.retained().on_policies_changed();
+                    if (changed && keeper_.retained().on_policies_changed()) handover_.merge_again();
                   }),
         publisher_(context, mesh, policies_),
         subscriber_(context, mesh, policies_),

@@ -25,17 +25,25 @@ rt::Task<Result<>> visit_in_slices(rt::Cx& cx, Items& items, Visit visit) {
   co_return Result<>();
 }
 
-rt::Task<Result<>> adopt(rt::Cx& cx, Retained& retained, Page copy) {
+rt::Task<Result<>> adopt(rt::Cx& cx, Retained& retained, const PolicyTable& policies, Page copy) {
+  // The other member may not know yet that a policy was removed and set again.
+  const auto is_outdated = [&](std::string_view channel) {
+    return copy.policies && policies.retains_only_after(channel, *copy.policies);
+  };
   const auto date_kept = [&](const KeptMessage& kept) { retained.backdate(sighting_of(kept)); };
   const auto date_replaced = [&](const Sighting& seen) { retained.backdate(seen); };
-  const auto take_kept = [&](KeptMessage& kept) { retained.adopt(std::move(kept)); };
+  const auto take_kept = [&](KeptMessage& kept) {
+    if (!is_outdated(kept.message.channel)) retained.adopt(std::move(kept));
+  };
   const auto take_replaced = [&](const Sighting& seen) { retained.note_replaced(seen); };
   ASPEN_CO_CHECK(co_await visit_in_slices(cx, copy.messages, date_kept));
   ASPEN_CO_CHECK(co_await visit_in_slices(cx, copy.replaced, date_replaced));
   auto newest_first = std::views::reverse(copy.messages);
   ASPEN_CO_CHECK(co_await visit_in_slices(cx, newest_first, take_kept));
   ASPEN_CO_CHECK(co_await visit_in_slices(cx, copy.replaced, take_replaced));
-  for (const Cut& cut : copy.cuts) retained.adopt_cut(cut);
+  for (const Cut& cut : copy.cuts) {
+    if (!is_outdated(cut.pattern)) retained.adopt_cut(cut);
+  }
   co_return Result<>();
 }
 
@@ -106,14 +114,14 @@ rt::Task<Result<bool>> Handover::merge_from(rt::Cx& cx, NodeId member) {
   const PagesRequest request{{">"}, true};
   ASPEN_CO_TRY(auto fetched, co_await fetch_history(cx, context_, mesh_, request, Keepers::others, member));
   if (!fetched || fetched->capped) co_return fail(Code::UNAVAILABLE, "the member is away again");
-  bool whole = true;
+  bool whole = fetched->all.policies.value_or(0) <= policies_.table().revision();
   const auto check = [&](const KeptMessage& kept) {
     whole &= policies_.table().find(kept.message.channel).retain > 0;
   };
   ASPEN_CO_CHECK(co_await visit_in_slices(cx, fetched->all.messages, check));
   // A cut without a channel never ends, and may count only what the other member missed.
   std::erase_if(fetched->all.cuts, [](const Cut& cut) { return !check_channel(cut.pattern); });
-  ASPEN_CO_CHECK(co_await adopt(cx, keeper_.retained(), std::move(fetched->all)));
+  ASPEN_CO_CHECK(co_await adopt(cx, keeper_.retained(), policies_.table(), std::move(fetched->all)));
   co_return whole;
 }
 
@@ -130,7 +138,7 @@ rt::Task<Result<bool>> Handover::copy(rt::Cx& cx) {
     ASPEN_CO_TRY(auto fetched, co_await fetch_history(cx, context_, mesh_, request, Keepers::others));
     if (!fetched) co_return false;
     ASPEN_CO_CHECK(co_await keeper_.catch_up(cx));
-    ASPEN_CO_CHECK(co_await adopt(cx, keeper_.retained(), std::move(fetched->all)));
+    ASPEN_CO_CHECK(co_await adopt(cx, keeper_.retained(), policies_.table(), std::move(fetched->all)));
     member_contacts_.add_all_except(fetched->keeper);  // which may be behind itself
     if (!fetched->capped && pattern == ">") break;
   }

@@ -21,6 +21,8 @@ class Handover final : public module::Custodian {
 
   // Waits at most kCopyWaitTime for the copy. Requires: the keeper has started.
   rt::Task<Result<>> start(rt::Cx& cx);
+  // For a keeper that may have dropped new messages together with old ones.
+  void merge_again() { member_contacts_.add_all_except(context_.identity.id()); }
   // Waits at most kHandOverTime until another member has the messages, or else reports their loss.
   rt::Task<Result<>> leave(rt::Cx& cx);
   rt::Task<Result<module::Shortfalls>> inspect(rt::Cx& cx, std::optional<module::Departure> departure,
@@ -30,7 +32,7 @@ class Handover final : public module::Custodian {
   rt::Task<Result<>> run(rt::Cx& cx);
   rt::Task<Result<>> watch(rt::Cx& cx);
   rt::Task<Result<>> reconcile(rt::Cx& cx);
-  // False if this member knows no policy that retains messages, or none for some of the other's.
+  // False if this member knows no policy that retains messages, or not all of the other's policies.
   rt::Task<Result<bool>> merge_from(rt::Cx& cx, NodeId member);
   bool is_behind();
   // These two are false if no other member is live.

@@ -46,6 +46,7 @@ class HistoryQuery final : public Query {
       std::ranges::move(page->messages, std::back_inserter(all.messages));
       std::ranges::move(page->cuts, std::back_inserter(all.cuts));
       std::ranges::move(page->replaced, std::back_inserter(all.replaced));
+      all.policies = page->policies;
       return page->last;
     }
     for (Message& message : std::get<History>(*part).messages) all.messages.push_back({std::move(message)});

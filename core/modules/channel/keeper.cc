@@ -118,7 +118,8 @@ rt::Task<Result<>> Keeper::send_pages(rt::Cx& cx, const Call& call, Retained::Fo
     }
     const auto is_output = [](const KeptMessage& kept) { return kept.message.stamp.has_value(); };
     if (call.stream->connection().version(module::kChannel) >= kDebtsVersion &&
-        std::ranges::any_of(page.messages, is_output)) {
+        (call.request.copy || std::ranges::any_of(page.messages, is_output))) {
+      if (call.request.copy) page.policies = found.policies;
       page.stamps.emplace();
       for (const KeptMessage& kept : page.messages)
         page.stamps->push_back(kept.message.stamp.value_or(Stamp()));

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/mutant.h"
 #include "core/base/utf8.h"
 
 namespace aspen::channel {
@@ -165,6 +166,18 @@ const Policy& PolicyTable::find(std::string_view name) const {
   std::vector<const Policy*> found;
   index_.match(name, found);
   return found.empty() ? default_ : *found.front();
+}
+
+uint64_t PolicyTable::revision() const {
+  return policies_.empty() ? 0 : std::ranges::max_element(policies_, {}, &Policy::created)->created;
+}
+
+bool PolicyTable::retains_only_after(std::string_view channel, uint64_t revision) const {
+  std::vector<const Policy*> found;
+  index_.match(channel, found);
+  const auto unretained = std::ranges::find(found, 0U, &Policy::retain);
+  return unretained != found.begin() && !ASPEN_MUTANT("channel-cleared-messages-return") &&
+         std::all_of(found.begin(), unretained, [&](const Policy* one) { return one->created > revision; });
 }
 
 bool PolicyTable::visible(const Policy& policy, const std::set<std::string>& publisher,

@@ -50,6 +50,10 @@ class PolicyTable {
   const Policy& find(std::string_view name) const;
   // Whether a channel that matches `pattern` may have retained messages.
   bool retains(std::string_view pattern) const;
+  // The highest Policy::created.
+  uint64_t revision() const;
+  // Whether all policies that retain the channel's messages are newer than a table with that revision().
+  bool retains_only_after(std::string_view channel, uint64_t revision) const;
   // Whether the policy's visibility lets a message pass between nodes with these tags.
   bool visible(const Policy& policy, const std::set<std::string>& publisher,
                const std::set<std::string>& subscriber) const;

@@ -59,6 +59,7 @@ PolicyStore::Listing PolicyStore::parse(const auto& rows) {
       listing.subnets = SubnetMap::parse(rules->rules).value_or(SubnetMap());
     }
     Result<Policy> policy = codec::decode<Policy>(row.value, "channel policy");
+    if (policy) policy->created = row.create_revision;
     if (policy && compile_policy(*policy)) listing.policies.push_back(*std::move(policy));
     if (listing.policies.size() == 2 * kPoliciesMax) break;
   }

@@ -12,7 +12,7 @@ namespace aspen::channel {
 
 // The version of the subprotocol that added Ack::given_up and PagesRequest.
 inline constexpr uint32_t kPagesVersion = 2;
-// And the one that added the kinds `resumed` and `repeated`, and Page::stamps.
+// And the one that added the kinds `resumed` and `repeated`, Page::stamps and Page::policies.
 inline constexpr uint32_t kDebtsVersion = 3;
 
 inline constexpr codec::Bounds kTagBounds{
@@ -287,6 +287,8 @@ struct Page {
   bool last = false;
   // From kDebtsVersion on, one for each message. It has no cause, and no daemon for other messages.
   codec::Added<std::vector<Stamp>> stamps = {};
+  // Likewise in a copy: the PolicyTable::revision() under which the member kept the messages.
+  codec::Added<uint64_t> policies = {};
 
   static void fields(auto& self, auto& field) {
     field("messages", self.messages, {.count = kFrameItemsMax});
@@ -294,6 +296,7 @@ struct Page {
     field("replaced", self.replaced, {.count = kFrameItemsMax});
     field("last", self.last);
     field("stamps", self.stamps, {.count = kFrameItemsMax});
+    field("policies", self.policies);
   }
 };
 

@@ -183,13 +183,20 @@ std::vector<Sighting> Retained::replaced() const {
   return all;
 }
 
-void Retained::on_policies_changed() {
+bool Retained::on_policies_changed() {
+  const uint64_t known = std::exchange(policies_revision_, policies_.revision());
   const auto cuts = std::exchange(cuts_, {});
   channels_.clear();
   sequences_.clear();
   pools_.clear();
+  const size_t outdated = std::erase_if(messages_, [&](const auto& one) {
+    return policies_.retains_only_after(one.second->message.channel, known);
+  });
   for (auto& [arrival, kept] : std::exchange(messages_, {})) insert(kept);
-  for (const auto& [pattern, count] : cuts) add_cut(pattern, count);
+  for (const auto& [pattern, count] : cuts) {
+    if (!policies_.retains_only_after(pattern, known)) add_cut(pattern, count);
+  }
+  return outdated > 0;
 }
 
 Retained::Found Retained::find(std::string_view pattern,
@@ -205,6 +212,7 @@ Retained::Found Retained::find(std::string_view pattern,
   }
   std::ranges::sort(arrivals);
   Found found;
+  found.policies = policies_revision_;
   for (const Arrival& arrival : arrivals) found.messages.push_back(messages_.at(arrival));
   if (!covers_many(pattern) && vacancies(pattern) == 0) return found;
   for (const auto& [name, count] : cuts_) {

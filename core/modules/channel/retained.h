@@ -29,6 +29,7 @@ class Retained {
     std::vector<Kept> messages;  // oldest first
     std::vector<Cut> cuts;
     std::vector<Sighting> replaced;  // find() leaves it empty
+    uint64_t policies = 0;           // their PolicyTable::revision()
   };
 
   Retained(const PolicyTable& policies, size_t bytes_max) : policies_(policies), bytes_max_(bytes_max) {}
@@ -42,7 +43,8 @@ class Retained {
   void note_replaced(const Sighting& seen);
   void adopt_cut(const Cut& cut);
   std::vector<Sighting> replaced() const;
-  void on_policies_changed();
+  // Also drops the messages of a policy whose removal it has missed, and then returns true.
+  bool on_policies_changed();
   // Of the allowed channels that match.
   Found find(std::string_view pattern, const std::function<bool(const std::string&)>& allowed) const;
   size_t size() const { return messages_.size(); }
@@ -70,6 +72,7 @@ class Retained {
   size_t vacancies(std::string_view channel) const;
 
   const PolicyTable& policies_;
+  uint64_t policies_revision_ = 0;
   const size_t bytes_max_;
   std::map<Arrival, Kept> messages_;
   std::map<std::pair<SeriesView, uint64_t>, Arrival> sequences_;  // borrows from the messages

@@ -97,6 +97,24 @@ TEST_F(RetainedTest, AMemberThatWasAwayBringsNoOldMessageBack) {
   EXPECT_EQ(found("a"), "a20 a30 ");
 }
 
+TEST_F(RetainedTest, MessagesGoIfOnlyNewPoliciesRetainThem) {
+  const auto drops = [this](std::vector<Policy> policies) {
+    policies_.assign(std::move(policies));
+    return retained_.on_policies_changed();
+  };
+  EXPECT_FALSE(drops({{.pattern = "*", .retain = 2, .created = 1}}));
+  retained_.add(numbered("a", 1));
+  retained_.add(numbered("b", 2));
+  EXPECT_FALSE(
+      drops({{.pattern = "*", .retain = 2, .created = 1}, {.pattern = "a", .retain = 1, .created = 2}}));
+  EXPECT_EQ(found("*"), "a1 b2 ");
+  EXPECT_TRUE(
+      drops({{.pattern = "*", .retain = 2, .created = 4}, {.pattern = "a", .retain = 1, .created = 2}}));
+  EXPECT_EQ(found("*"), "a1 ");
+  EXPECT_FALSE(drops({{.pattern = "*", .retain = 2, .created = 4}}));
+  EXPECT_EQ(found("*"), "a1 ");
+}
+
 TEST_F(RetainedTest, WrongClocksDoNotReorderAPublisherOrHideLaterMessages) {
   store(retained_, 11, 0);
   store(other_, 12, -50);

@@ -187,6 +187,7 @@ struct Policy {
     bool operator==(const Compiled&) const { return true; }
   };
   Compiled compiled = {};
+  uint64_t created = 0;  // the revision that created its row; not one of its fields
 
   bool operator==(const Policy&) const = default;
   static void fields(auto& self, auto& field) {
