@@ -9,9 +9,9 @@ import sys
 import aspen
 
 PROVIDER = """
-import aspen, os, signal, sys
+import aspen, signal, sys
 with aspen.connect() as node:
-    node.serve("vm", {"pause": lambda _: os.kill(os.getpid(), signal.SIGSTOP)})
+    node.serve("vm", {"pause": lambda _: signal.raise_signal(signal.SIGSTOP)})
     print(flush=True)
     sys.stdin.read()
 """
