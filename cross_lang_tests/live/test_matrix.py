@@ -39,8 +39,8 @@ class Peer:
     def write(self, *fields):
         print(*fields, sep="\t", file=self.process.stdin, flush=True)
 
-    def read(self):
-        watchdog = threading.Timer(WAIT, self.process.kill)
+    def read(self, seconds=WAIT):
+        watchdog = threading.Timer(seconds, self.process.kill)
         watchdog.start()
         line = self.process.stdout.readline()
         watchdog.cancel()

@@ -148,7 +148,8 @@ def check_abandoned_reads(peer, feeder, language, count, seed):
         for number in range(1, count + 1):
             feeder.feed(kind, name, number)
             time.sleep(pauses.choice([0, 0.001, 0.003]))
-        items, expected = peer.read().split(), [str(number) for number in range(1, count + 1)]
+        # Few reads wait long enough for a take, so the reader is far behind the feeder.
+        items, expected = peer.read(WAIT + count / 5).split(), [str(number) for number in range(1, count + 1)]
         feeder.finish(name)
         # A queue promises no order for an item that was given back.
         assert (sorted(items) == sorted(expected)) if kind == "take" else items == expected, (kind, seed)
