@@ -73,11 +73,11 @@ class SparePortTest : public testing::TestWithParam<bool> {
     return Address::parse(server_.endpoint->find(client_.id())->remote_address())->port();
   }
 
+  std::set<uint16_t> lost_;  // outlives the nodes, which send as they close
   VirtualEnv env_{1};
   rt::Executor executor_{env_};
   SimulatedNetwork network_{executor_, 1};
   TestNode client_{1}, server_{2};
-  std::set<uint16_t> lost_;
 };
 
 TEST_P(SparePortTest, ADialTakesAnotherPort) {
