@@ -66,7 +66,8 @@ struct EndpointOptions {
   crypto::GrantChain membership;  // leads from the network's root to `key`
   std::string listen;             // "host:port", port 0: any; empty: dial only
   std::vector<Subprotocol> subprotocols;
-  bool trains = true;  // offers packet trains (train.h)
+  bool trains = true;       // offers packet trains (train.h)
+  bool spare_ports = true;  // a dial without an answer also tries from another port
 
   // Asked once a peer's chain is verified; an error refuses the connection. Must not change the endpoint.
   std::function<Result<>(const NodeId& peer, const crypto::Membership&, bool dialed)> admit;

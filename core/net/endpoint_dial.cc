@@ -122,7 +122,7 @@ void EndpointImpl::resolved(const std::string& name, const Resolver::Addresses& 
 
 // A dialer that the peer slows down waits for one period.
 void EndpointImpl::await_answer(ConnectionState& state) {
-  if (ASPEN_MUTANT("net-keeps-its-port")) return;
+  if (!options_.spare_ports || ASPEN_MUTANT("net-keeps-its-port")) return;
   state.unanswered.arm(executor_.env().now() + (2 * FailedAttempts::kPeriod) +
                        handshake_allowance(executor_));
 }

@@ -27,6 +27,10 @@ bool any_address(const std::string& address) {
   return address.starts_with("0.0.0.0:") || address.starts_with("[::]:");
 }
 
+bool names_port(const std::string& address) {
+  return !address.empty() && !address.ends_with(":0");
+}
+
 }  // namespace
 
 Engine::Engine(Platform& platform, const NodeOptions& options)
@@ -214,6 +218,7 @@ Result<> Engine::open_endpoint() {
   options.network = identity_->network;
   options.membership = identity_->membership;
   options.listen = options_.listen;
+  options.spare_ports = !names_port(options_.listen) || options_.defaults.is_on(defaults::kLeavesListenPort);
   options.trains = options_.network.trains;
   options.connections_max = limit_setting(LimitSetting::connections, options.connections_max);
   const DurationNs patience = options_.network.silence_timeout;

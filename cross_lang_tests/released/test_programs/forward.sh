@@ -8,17 +8,18 @@ trap 'jobs -p | xargs -r kill 2>/dev/null || true; wait' EXIT
 await() { for _ in $(seq 300); do "$@" >/dev/null 2>&1 && return; sleep 0.1; done; return 1; }
 
 ip link set lo up
-# By address, because a node can also use a spare port.
-ip rule add priority 1 from 127.0.0.2 lookup local
-ip rule add priority 2 to 127.0.0.2 lookup local
-ip rule add priority 3 from 127.0.0.3 blackhole
-ip rule add priority 4 to 127.0.0.3 blackhole
-ip rule add priority 5 lookup local
-ip rule delete priority 0
+for family in -4 -6; do
+  ip $family rule add priority 1 ipproto udp sport 7001 lookup local
+  ip $family rule add priority 2 ipproto udp dport 7001 lookup local
+  ip $family rule add priority 3 ipproto udp sport 7002 blackhole
+  ip $family rule add priority 4 ipproto udp dport 7002 blackhole
+  ip $family rule add priority 5 lookup local
+  ip $family rule delete priority 0
+done
 
-"$ASPEN" node --dir a --listen 127.0.0.2:7001 --bootstrap --ticket-file ticket >/dev/null &
+"$ASPEN" node --dir a --listen 127.0.0.1:7001 --bootstrap --ticket-file ticket >/dev/null &
 await test -s ticket
-"$ASPEN" node --dir b --listen 127.0.0.3:7002 --join "$(cat ticket)" --data-only >ready &
+"$ASPEN" node --dir b --listen 127.0.0.1:7002 --join "$(cat ticket)" --data-only >ready &
 await test -s ready
 member=$(grep -o '"node_id":"[^"]*' ready | cut -d'"' -f4)
 if "$ASPEN" ping "$member" --ticket "$(cat ticket)" --timeout 8s >/dev/null; then echo reached; else echo not reached; fi

@@ -19,6 +19,7 @@ class Defaults(NamedTuple):
     store: str
     forward: str
     strict_forwarding: bool
+    leaves_listen_port: bool
     failed_messages: str
     empty_groups: str
     changed_resend: str
@@ -101,6 +102,7 @@ UNSTATED = Defaults(
     store="environment",
     forward="members",
     strict_forwarding=False,
+    leaves_listen_port=False,
     failed_messages="drop",
     empty_groups="skip",
     changed_resend="skip",
@@ -183,6 +185,7 @@ BY_RELEASE = {
         store="default",
         forward="none",
         strict_forwarding=False,
+        leaves_listen_port=False,
         failed_messages="drop",
         empty_groups="skip",
         changed_resend="skip",
@@ -264,6 +267,7 @@ BY_RELEASE = {
         store="environment",
         forward="none",
         strict_forwarding=False,
+        leaves_listen_port=False,
         failed_messages="drop",
         empty_groups="skip",
         changed_resend="skip",
@@ -345,6 +349,7 @@ BY_RELEASE = {
         store="environment",
         forward="all",
         strict_forwarding=False,
+        leaves_listen_port=False,
         failed_messages="retry",
         empty_groups="wait",
         changed_resend="refuse",
@@ -426,6 +431,7 @@ BY_RELEASE = {
         store="environment",
         forward="all",
         strict_forwarding=True,
+        leaves_listen_port=True,
         failed_messages="retry",
         empty_groups="wait",
         changed_resend="refuse",
