@@ -60,6 +60,10 @@ def released_tree() -> Path:
     for tools in "build/venv", "build/node_modules":
         if not (tree / tools).exists():
             (tree / tools).symlink_to(Path(ROOT, tools))
+    # The tests install the release's package without the frameworks, and its benchmarks then keep that.
+    for lent in Path(ROOT).glob("build/demo/venv/lib/*/site-packages/frameworks.pth"):
+        if (wanted := tree / lent.relative_to(ROOT)).parent.exists():
+            wanted.write_text(lent.read_text())
     return tree
 
 
