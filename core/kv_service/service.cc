@@ -122,6 +122,8 @@ Result<> Service::check_store(RequestKind kind) const {
 Response Service::elsewhere(const Error& stopped) {
   Response response = failure(stopped);
   std::vector<raft::Member> others = replica_.driver().core().config().members;
+  // It stopped while it was joining, so its failure is not that of the store.
+  if (others.empty()) return {fail(Code::NOT_LEADER, "{}", response.body.error().message), std::nullopt};
   std::erase_if(others, [this](const raft::Member& one) {
     return one.peer == replica_.group().peer() || !takes_part(one);
   });

@@ -1,6 +1,7 @@
 #include "core/modules/fleet/controller.h"
 
 #include "core/base/assert.h"
+#include "core/base/buggify.h"
 #include "core/base/defaults_gen.h"
 #include "core/modules/daemon/control.h"
 #include "core/modules/daemon/placement/shutdown.h"
@@ -59,9 +60,15 @@ rt::Task<Result<>> Controller::campaign(rt::Cx& cx, const Group& group) {
 
 rt::Task<Result<TimeNs>> Controller::reconcile(rt::Cx& cx) {
   const uint64_t term = term_;
-  Result<Group> read = co_await read_group(cx, store_, name_);
-  gone_ = !read && (read.error().code == Code::NOT_FOUND || read.error().code == Code::CORRUPT);
+  // Only the row says that the group is gone. A read that fails, also with CORRUPT, may succeed later.
+  gone_ = ASPEN_MUTANT("fleet-failed-read-ends-controller");
+  if (ASPEN_BUGGIFY("fleet-group-read-fails")) co_return fail(Code::CORRUPT, "the member is damaged");
+  ASPEN_CO_TRY(const kv::GetReply got, co_await store_.get(cx, {Group{name_}.key()}));
+  Result<Group> read = got.record ? parse_group(name_, *got.record) : fail(Code::NOT_FOUND, "it is gone");
+  gone_ = !read;
   ASPEN_CO_TRY(Group group, std::move(read));
+  ASPEN_CO_CHECK(co_await read_authority(cx, store_, group));
+  ASPEN_CO_CHECK(co_await read_members(cx, store_, group));
   if (const Result<> done = co_await campaign(cx, group); !done) {
     dirty_ = false;
     co_return std::unexpected(done.error());
