@@ -33,6 +33,7 @@ BYTES = ("network bytes", "disk bytes")
 
 def add_data_member(cluster: Aspen) -> None:
     cluster.processes.append(None)
+    cluster.launchers.append([])
     cluster.addresses.append("127.0.0.1:0")
     cluster.ids.append(None)
     cluster.node_options = ["--data-only"]
