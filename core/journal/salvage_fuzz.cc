@@ -13,6 +13,19 @@ namespace {
 constexpr uint64_t kRecords = 32;
 constexpr size_t kHeaderBytesUsed = 64;
 
+// The first frame stands in for a lost salt. The same flips in a later frame's header then forge its
+// checksum.
+bool forges_checksum(BytesView segment, size_t frame_bytes) {
+  const auto effect_at = [&](size_t offset) { return salt_effect(segment.substr(offset), offset); };
+  if (decode_segment_header(segment, "") ||
+      decode_frame_header(segment.substr(kSegmentHeaderBytes), {.salt = 77, .offset = kSegmentHeaderBytes}))
+    return false;
+  for (size_t offset = kSegmentHeaderBytes + frame_bytes; offset < segment.size(); offset += frame_bytes) {
+    if (effect_at(offset) == effect_at(kSegmentHeaderBytes)) return true;
+  }
+  return false;
+}
+
 void salvage_damaged(BytesView input) {
   Bytes segment = encode(SegmentHeader{.salt = 77, .first_sequence = 1, .epoch = 1});
   for (uint64_t sequence = 1; sequence <= kRecords; ++sequence) {
@@ -30,6 +43,7 @@ void salvage_damaged(BytesView input) {
     byte = static_cast<char>(byte ^ input[i + 2]);
     touched.insert(is_in_header ? 0 : 1 + (place / (frames_bytes / kRecords)));
   }
+  if (forges_checksum(segment, frames_bytes / kRecords)) return;
 
   MemoryDirectory disk({{file_name(1, kSegmentSuffix), segment}});
   std::set<uint64_t> found;
