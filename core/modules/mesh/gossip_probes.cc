@@ -110,6 +110,9 @@ void Gossip::ping_absent() {
   for (const NodeId& member : members_) {
     if (!link_of_(member).open()) {
       connect(member);
+    } else if (!shareable(self()) && exchange(member) != Exchange::pending &&
+               !ASPEN_MUTANT("mesh-stays-without-address")) {
+      sync(member);  // only a member's reply gives this node an address
     } else if (!catalog_.is_alive(member) && exchange(member) != Exchange::pending) {
       ping(member);
     }

@@ -249,6 +249,20 @@ TEST_F(GossipTest, ANodeReturnsAtANewAddressWithAClockThatIsBehind) {
   EXPECT_EQ(catalog(1).find(id(2))->record.addresses, std::vector<std::string>{"10.9.9.9:1"});
 }
 
+// The sync that repairs a catalog may always go to another client, whose reply gives no address.
+TEST_F(GossipTest, ANodeThatRestartsWhileNoMemberAnswersLearnsItsAddressLater) {
+  form(8);
+  for (size_t i = 1; i < 8; ++i) {
+    cut_ = [i](size_t a, size_t b) { return a == 0 && b == i; };
+    boot(i, 2000, fmt::format("10.0.0.{}:1", i));
+    gossip(i).lost(id(0), false);
+    run(2 * kSecond);
+    cut_ = [](size_t, size_t) { return false; };
+    run(3 * kRepairPeriod);
+    EXPECT_EQ(catalog(0).find(id(i))->record, catalog(i).self().record) << i;
+  }
+}
+
 TEST_F(GossipTest, OnlyANodeItselfCanLeaveAndAReplayDoesNotBringItBack) {
   form(3);
   const Entry old = catalog(2).entry(id(2), kRecordBytesMax, now_);
