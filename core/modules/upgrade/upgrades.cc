@@ -20,7 +20,7 @@ uint32_t probed_version(const kv::Op& put) {
   return put.key.size() == 2 && put.value.empty() ? static_cast<uint8_t>(put.key[1]) : UINT32_MAX;
 }
 
-// They have no rows. Earlier releases lack the first one, which finish() relies on.
+// They have no rows. The finish() of release 0.4 names the first one.
 constexpr module::AreaRule kAreas[] = {
     {.area = module::Area::upgrade, .read = module::kOnlyAdmin, .write = module::kOnlyAdmin},
     {.area = module::Area::version_probe,
@@ -98,10 +98,12 @@ rt::Task<Result<>> Upgrades::hold(rt::Cx& cx) {
 
 rt::Task<Result<>> Upgrades::finish(rt::Cx& cx) {
   ASPEN_CO_CHECK(context_.identity.membership.require(crypto::Permission::admin, {}));
-  // A leader of the previous release would just erase the row, but it refuses the second key's area.
+  // A leader of an earlier release would just erase the row, but it refuses the second key's area.
+  static_assert(kv::kClusterVersionMax <= 7, "name an area that the previous release lacks");
+  const Bytes new_key = module::system_key(module::Area::version_probe, {});
   const Result<kv::WriteReply> reply = co_await context_.store->write(
       cx, {.then = {{.kind = kv::Op::Kind::erase, .key = node::upgrade_hold_key()},
-                    {.kind = kv::Op::Kind::erase, .key = module::system_key(module::Area::upgrade, {})}}});
+                    {.kind = kv::Op::Kind::erase, .key = new_key}}});
   if (!reply && reply.error().code == Code::PERMISSION_DENIED)
     co_return fail(Code::UNSUPPORTED, "the leader runs an older release; upgrade all members first");
   ASPEN_CO_CHECK(reply);
