@@ -2,8 +2,11 @@
 
 import asyncio
 import dataclasses
+import itertools
 import queue
+import sys
 import threading
+import time
 import uuid
 
 import aspen
@@ -196,3 +199,34 @@ def test_wrong_declarations(embedded):
         for late in lambda: app.job("other")(len), lambda: app.start(embedded):
             with pytest.raises(RuntimeError, match="the app is running"):
                 late()
+
+
+def interrupt_wait(app, step):
+    """Raises where a signal handler can: when a function begins, or a built-in one has returned."""
+    steps = itertools.count()
+
+    def profile(frame, event, argument):
+        if event in ("call", "c_return") and next(steps) == step:
+            raise KeyboardInterrupt
+
+    try:
+        sys.setprofile(profile)
+        app.wait(0.001)
+        sys.setprofile(None)
+    except KeyboardInterrupt:
+        return True
+    return False
+
+
+def test_a_signal_at_any_step_of_a_wait_leaves_the_next_wait_whole(embedded):
+    app = aspen.App()
+    app.method("shop.count")(len)
+    for step in itertools.count():
+        app.start(embedded)
+        interrupted = interrupt_wait(app, step)
+        threading.Timer(0.005, app.stop).start()
+        began = time.monotonic()
+        assert app.wait(WAIT) and time.monotonic() < began + WAIT, f"step {step}"
+        if not interrupted:
+            break
+    assert step > 5

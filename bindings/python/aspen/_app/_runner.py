@@ -28,7 +28,6 @@ from .._node import _node
 from ..errors import AlreadyExists, AspenError, InvalidArgument
 from ._app import GRACE_SECONDS, App
 from ._reload import POLL_SECONDS, Reloader
-from ._running import wait_for
 
 _RELOAD_GRACE_SECONDS = 1.0
 _HOOK_SECONDS = 10.0  # beyond the grace period, for handing back and for the stop hooks
@@ -204,7 +203,7 @@ class _Runner:
             if running and not running._ended.done():
                 running._request_stop()
                 _say(f"stopping; running work has {self._options.grace:g} s to finish")
-                wait_for(running._ended, self._options.grace + _HOOK_SECONDS)
+                running._ended.wait(self._options.grace + _HOOK_SECONDS)
             node.close()
         except (KeyboardInterrupt, TimeoutError) as reason:
             if isinstance(reason, TimeoutError):

@@ -9,7 +9,7 @@ import asyncio
 import os
 import threading
 import weakref
-from collections.abc import Callable, Generator, Mapping
+from collections.abc import Callable, Generator, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
 from typing import Any, NamedTuple, Self
@@ -26,21 +26,39 @@ from ._views import Views
 _ACCESS_SECONDS = 0.5  # for a revoked node to learn that it is
 _CLEANUP_SECONDS = 1.0  # for the `finally` blocks of cancelled handlers, before the stop hooks close what they use
 
-# For each outcome that the main thread has waited for, a descriptor that is readable once it is done.
-_done_fds: weakref.WeakKeyDictionary[Future[Any], int] = weakref.WeakKeyDictionary()
 
+class _Outcome(Future[BaseException | None]):
+    """A signal handler may raise at any step of the main thread's wait, so that wait holds no lock."""
 
-def wait_for(outcome: Future[BaseException | None], timeout: float | None = None) -> BaseException | None:
-    """As `outcome.result`. Any thread may receive a signal, and its handler runs only when the main thread wakes."""
-    if threading.current_thread() is not threading.main_thread():
-        return outcome.result(timeout)
-    if not outcome.done() and (timeout is None or timeout > 0):
-        if outcome not in _done_fds:
-            fd = _done_fds[outcome] = os.eventfd(0)
-            weakref.finalize(outcome, os.close, fd).atexit = False
-            outcome.add_done_callback(lambda _: os.eventfd_write(fd, 1))
-        _native.wait_readable(_done_fds[outcome], to_nanoseconds(timeout, "timeout") or -1)
-    return outcome.result(0)
+    def __init__(self) -> None:
+        super().__init__()
+        self.set_running_or_notify_cancel()  # so that a cancelled wait does not cancel it
+        self._error: BaseException | None = None
+        self._is_done = False
+        self._done_fd: int | None = None  # of the main thread's waits
+
+    def done(self) -> bool:
+        return self._is_done
+
+    def set_result(self, result: BaseException | None) -> None:
+        self._error, self._is_done = result, True
+        if self._done_fd is not None:
+            os.eventfd_write(self._done_fd, 1)
+        super().set_result(result)
+
+    def wait(self, timeout: float | None) -> BaseException | None:
+        """As `result`. Any thread may receive a signal, and its handler runs only when the main thread wakes."""
+        if not self._is_done and threading.current_thread() is not threading.main_thread():
+            return self.result(timeout)
+        if not self._is_done and (timeout is None or timeout > 0):
+            if self._done_fd is None:
+                self._done_fd = os.eventfd(0)
+                weakref.finalize(self, os.close, self._done_fd).atexit = False
+            if not self._is_done:
+                _native.wait_readable(self._done_fd, to_nanoseconds(timeout, "timeout") or -1)
+        if not self._is_done:
+            raise TimeoutError
+        return self._error
 
 
 class Plan(NamedTuple):
@@ -50,13 +68,7 @@ class Plan(NamedTuple):
     handlers: Mapping[str, Start]  # by title, such as "job resize"
     on_start: list[Callable[[], object]]
     on_stop: list[Callable[[], object]]
-    after: list[Future[BaseException | None]]  # the ends of the runs that it replaces
-
-
-def _pending() -> Future[BaseException | None]:
-    future: Future[BaseException | None] = Future()
-    future.set_running_or_notify_cancel()  # so that a cancelled wait does not cancel it
-    return future
+    after: Sequence[Future[BaseException | None]]  # the ends of the runs that it replaces
 
 
 class RunningApp:
@@ -65,7 +77,7 @@ class RunningApp:
     def __init__(self, plan: Plan, loop: asyncio.AbstractEventLoop | None) -> None:
         self._plan = plan
         self._loop = loop or asyncio.new_event_loop()
-        self._started, self._ended = _pending(), _pending()  # each with its error, if any
+        self._started, self._ended = _Outcome(), _Outcome()  # each with its error, if any
         self._observed = loop is None  # someone will hear of a failed start
         self._stopping = False  # used on the loop only
         with detached():
@@ -101,7 +113,7 @@ class RunningApp:
     def __enter__(self) -> Self:
         try:
             self._refuse_own_loop("use `async with`")
-            _raise(self._started.result())
+            _raise(self._started.wait(None))
         except BaseException:
             self._request_stop()
             raise
@@ -115,7 +127,7 @@ class RunningApp:
             self._refuse_own_loop("use `await app.stop_async()`")
             self._request_stop()
             if not self._loop.is_closed():
-                self._ended.result()
+                self._ended.wait(None)
 
     async def _stop_async(self) -> None:
         self._request_stop()
@@ -124,7 +136,7 @@ class RunningApp:
     def _wait(self, timeout: Duration | None) -> bool:
         self._refuse_own_loop("wait on another thread")
         try:
-            error = wait_for(self._ended, to_optional_seconds(timeout))
+            error = self._ended.wait(to_optional_seconds(timeout))
         except TimeoutError:
             return False
         _raise(error)
