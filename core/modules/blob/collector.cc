@@ -65,6 +65,8 @@ rt::Task<Result<bool>> Collector::collect_next(rt::Cx& cx, DurationNs grace, boo
   if (garbage_.empty() || ASPEN_MUTANT("blob-garbage-refuses-puts")) co_return false;
   const DurationNs early = garbage_.begin()->first + grace - parts_.wall_now();
   if (early > 0 && !waits) co_return false;
+  // A clock that was ahead has dated the end of its pin.
+  if (early > 2 * grace && !ASPEN_MUTANT("blob-waits-for-future-garbage")) co_return false;
   const std::string digest = garbage_.extract(garbage_.begin()).mapped();
   const std::shared_ptr<void> counted = collecting_;
   if (early > 0) ASPEN_CO_CHECK(co_await cx.sleep(std::min(early + kRetryPause, 2 * grace)));
