@@ -10,7 +10,6 @@ import json
 import subprocess
 import sys
 from collections.abc import Iterator
-from dataclasses import replace
 from functools import cache, partial
 from pathlib import Path
 from typing import Any
@@ -123,12 +122,5 @@ def rows() -> Iterator[Row]:
         yield row_of(row, partial(measure_store, options))
 
 
-def main() -> int:
-    parser = argument_parser(__doc__)
-    parser.add_argument("--rounds-max", type=int, default=ROUNDS_MAX, help=f"of a row that is in doubt ({ROUNDS_MAX})")
-    arguments = parser.parse_args()
-    return run(arguments, [replace(row, rounds_max=arguments.rounds_max) for row in rows()])
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(run(argument_parser(__doc__).parse_args(), list(rows())))
