@@ -438,10 +438,14 @@ void LogJournal::miss_room(const Error& error) {
 
 Result<bool> LogJournal::maintain() {
   std::lock_guard lock(mutex_);
-  ASPEN_CHECK(check_usable());
+  // Groups that wait for room write nothing. Their next write is to be tried and to fail, so that they stop.
+  const auto give_up = [this](Error failure) {
+    if (!ASPEN_MUTANT("raft-failed-log-waits-for-room")) short_of_room_ = false;
+    return std::unexpected(std::move(failure));
+  };
+  if (const Result<> usable = check_usable(); !usable) return give_up(usable.error());
   auto more = journal_->maintain();
-  // Not a matter of room: the next write is to fail, so that the groups stop.
-  if (journal_->failure()) return std::unexpected(*journal_->failure());
+  if (journal_->failure()) return give_up(*journal_->failure());
   if (!more) {
     miss_room(more.error());
     return false;
@@ -449,8 +453,9 @@ Result<bool> LogJournal::maintain() {
   if (journal_->spares() > 0 || !*more) short_of_room_ = false;
   if (*more) return true;
   auto moving = move_slowest(move_bytes_);
-  if (!moving) failure_ = moving.error();
-  return moving;
+  if (moving) return moving;
+  failure_ = moving.error();
+  return give_up(*failure_);
 }
 
 Result<bool> LogJournal::verify(size_t bytes) {

@@ -455,6 +455,19 @@ TEST_F(LogStoreTest, AMarkThatFailsIsNoMatterOfRoom) {
   EXPECT_FALSE(try_write(1, std::vector<LogWrite>(1, {.hard_state = HardState{9, 0}})));
 }
 
+TEST_F(LogStoreTest, AFailureEndsTheWaitForRoom) {
+  disk_.bytes_max = disk_.bytes_used();
+  for (Index last = 1; !logs_->short_of_room(); ++last) {
+    ASSERT_LT(last, 100u);
+    write(1, {.entries = {entry(last, 1, Bytes(100, 'x'))}});
+    ASSERT_TRUE(logs_->maintain());
+  }
+  write(1, {.hard_state = HardState{2, 0}});
+  disk_.before = [](journal::Operation, const std::string&) { return journal::Fault::fail; };
+  EXPECT_FALSE(logs_->maintain());
+  EXPECT_FALSE(logs_->short_of_room());
+}
+
 TEST_F(LogStoreTest, AFullDiskIsKnownWhileThereIsRoomForVotes) {
   write(1, {.hard_state = HardState{1, 0}});
   disk_.bytes_max = disk_.bytes_used();
