@@ -267,18 +267,20 @@ rt::Task<Result<>> Keeper::work(rt::Cx& cx) {
       std::min<size_t>(std::ranges::count_if(due_, is_due), lab_limit("blob-workers", kWorkers, 2));
   if (workers == 0) co_return Result<>();
   std::string last;
+  const TimeNs began = cx.now();
   rt::Region working(cx);
   for (size_t i = 0; i < workers; ++i)
-    working.spawn("blob worker", [this, &last](rt::Cx& task) { return work_on(task, last); });
+    working.spawn("blob worker", [this, &last, began](rt::Cx& task) { return work_on(task, began, last); });
   co_await working.close();
   co_return cx.checkpoint();
 }
 
-rt::Task<Result<>> Keeper::work_on(rt::Cx& cx, std::string& last) {
+// What becomes due later is left to the next pass, which has enough workers for it.
+rt::Task<Result<>> Keeper::work_on(rt::Cx& cx, TimeNs began, std::string& last) {
   for (auto it = due_.upper_bound(last); it != due_.end(); it = due_.upper_bound(last)) {
     const std::string digest = last = it->first;
     Due due = it->second;
-    if (due.at > cx.now()) continue;
+    if (due.at > began) continue;
     due_.erase(it);
     update_members();
     const Result<> done = co_await look_after(cx, digest, due.verify);

@@ -88,7 +88,7 @@ class Keeper {
   View leaving_view(const std::string& digest) const;
   rt::Task<Result<>> work(rt::Cx& cx);
   // Takes the due blobs after `last`, which it shares with the other workers.
-  rt::Task<Result<>> work_on(rt::Cx& cx, std::string& last);
+  rt::Task<Result<>> work_on(rt::Cx& cx, TimeNs began, std::string& last);
   rt::Task<Result<>> look_after(rt::Cx& cx, std::string digest, bool verify, bool leads = false);
   rt::Task<Result<>> verify_own(rt::Cx& cx, std::string digest);
   // Waits for its turn if the blob is large.
