@@ -33,15 +33,18 @@ class DistanceTest : public testing::Test {
     while (bulk_.size() < streams) bulk_.push_back(connection_->open_stream(kSink).value());
     buffered_ = buffered;
   }
+  void fill() {
+    for (Stream* stream : bulk_) {
+      while (stream->buffered() < buffered_) EXPECT_TRUE(stream->send(Bytes(32u << 10, 'b')));
+    }
+  }
   // Keeps the bulk streams full meanwhile.
   bool run(DurationNs time, const std::function<bool()>& done) {
-    const auto fill = [&] {
-      for (Stream* stream : bulk_) {
-        while (stream->buffered() < buffered_) EXPECT_TRUE(stream->send(Bytes(32u << 10, 'b')));
-      }
+    const auto step = [&] {
+      fill();
       return done();
     };
-    return run_until(executor_, env_, fill, time);
+    return run_until(executor_, env_, step, time);
   }
   // The part of the link's rate that arrives as frames, after a start of 15 round trips.
   double utilization(int round_trips) {
@@ -108,6 +111,20 @@ TEST_F(DistanceTest, FillsAPathAtEachLengthThatItGrowsTo) {
     run(kSecond, [] { return false; });
     EXPECT_GT(utilization(30), 0.8) << milliseconds;
   }
+}
+
+TEST_F(DistanceTest, AThreadWithLongTurnsKeepsItsRate) {
+  constexpr DurationNs kTurn = 20 * kMillisecond;
+  constexpr size_t kTurns = 300;
+  connect(50e6, 2 * kMillisecond, 0);
+  start_bulk(1, 1u << 20);
+  for (size_t turn = 0; turn < 2 * kTurns; ++turn) {
+    if (turn == kTurns) received_ = 0;
+    fill();
+    env_.advance_to(env_.now() + kTurn);
+    executor_.turn();
+  }
+  EXPECT_GT(received_ / kTurns, 8 * kPacketBytesMax);  // BBR's smallest burst has two
 }
 
 TEST_F(DistanceTest, AMoveStartsTheEstimatesAfresh) {

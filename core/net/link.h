@@ -266,7 +266,7 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   ngtcp2_ssize write_stream(std::span<uint8_t> out, ngtcp2_path_storage& path, TimeNs now);
   StreamState* next_sender();
   void queue_sender(StreamState& stream);
-  size_t burst_bytes_max(const ngtcp2_conn_info& path) const;
+  size_t burst_bytes_max(const ngtcp2_conn_info& path, TimeNs now) const;
   void pace(TimeNs now);
   void expire_pacing(TimeNs now);
   void begin_mtu_check(TimeNs now);
@@ -369,6 +369,7 @@ class Link final : public rt::ListNode<LinkReadyTag>,
     bool full = false;  // the last one
   } unanswered_;
   bool must_write_ = false;  // there may be more to say than an acknowledgement
+  bool cut_short_ = false;   // the last flush wrote a whole burst
 
   rt::Timer timer_;
 };

@@ -87,11 +87,17 @@ bool Link::holds_ack(TimeNs now) const {
          now < unanswered_.since + kAckDelayMax;
 }
 
-size_t Link::burst_bytes_max(const ngtcp2_conn_info& path) const {
-  const uint64_t bytes = std::max<uint64_t>(ngtcp2_conn_get_send_quantum(quic_),
-                                            path.cwnd * kBurstTime / (path.smoothed_rtt + 1));
+size_t Link::burst_bytes_max(const ngtcp2_conn_info& path, TimeNs now) const {
+  uint64_t bytes = std::max<uint64_t>(ngtcp2_conn_get_send_quantum(quic_),
+                                      path.cwnd * kBurstTime / (path.smoothed_rtt + 1));
   // On a short path, the window is little more than one burst. Sent in parts, it keeps both ends at work.
-  return std::clamp<size_t>(std::min(bytes, path.cwnd / kBurstsPerWindow), 1, kFlushBytesMax);
+  bytes = std::min(bytes, path.cwnd / kBurstsPerWindow);
+  // A connection sends one burst in each turn of its thread, so a long turn needs a large one. BBR would
+  // otherwise take the thread's pace for the path's, and shrink the bursts further.
+  const auto turn = static_cast<ngtcp2_duration>(cut_short_ ? now - wrote_at_ : 0);
+  if (turn > kBurstTime && !ASPEN_MUTANT("net-burst-ignores-long-turns"))
+    bytes = std::max(bytes, turn >= path.min_rtt ? path.cwnd : path.cwnd * turn / path.min_rtt);
+  return std::clamp<size_t>(bytes, 1, kFlushBytesMax);
 }
 
 // Runs after arm_timer(), so the pause costs a wakeup only if a later flush has to wait for it.
@@ -137,7 +143,7 @@ bool Link::flush(TimeNs now) {
   ngtcp2_path_storage_zero(&path);
   bool more = false;
   const ngtcp2_conn_info info = path_info(quic_);
-  const size_t burst_bytes = ASPEN_BUGGIFY("net-flush-one-packet") ? 1 : burst_bytes_max(info);
+  const size_t burst_bytes = ASPEN_BUGGIFY("net-flush-one-packet") ? 1 : burst_bytes_max(info, now);
   const bool keeps = std::exchange(ping_due_, false) || !was_established_ || liveness_.answer_is_late();
   uint64_t in_flight = info.bytes_in_flight;
   for (size_t written = 0; !closed();) {
@@ -168,6 +174,7 @@ bool Link::flush(TimeNs now) {
   }
   unanswered_ = {};
   must_write_ = more;
+  cut_short_ = more && !blocked();
   if (closed()) return false;
   if (!liveness_.awaits_answer() && path_info(quic_).bytes_in_flight > 0) liveness_.sent();
   if (path_.mtu.needs_check()) begin_mtu_check(now);
