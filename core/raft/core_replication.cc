@@ -283,7 +283,9 @@ bool Core::send_append(PeerId peer, FollowerProgress& follower) {
                   .index = previous,
                   .log_term = *previous_term,
                   .commit = commit_};
-  if (follower.may_send(window())) {
+  // The first probe may still be on its way. Copies of its entries would fill a slow stream.
+  const bool repeats = follower.repeats_probe() && !ASPEN_MUTANT("raft-probe-repeats-entries");
+  if (follower.may_send(window()) && !repeats) {
     size_t bytes_max = ASPEN_BUGGIFY("raft-append-one-entry") ? 1 : options_.append_bytes_max;
     message.entries = log_.slice(follower.next(), log_.last_index(), bytes_max);
   }

@@ -21,6 +21,7 @@ bool FollowerProgress::may_send(const Window& window) const {
 void FollowerProgress::sent(Index last, size_t bytes) {
   if (state_ == State::probe) {
     probe_sent_ = true;
+    probed_at_ = next_;
     return;
   }
   if (last < next_) return;
@@ -73,6 +74,7 @@ void FollowerProgress::probe(bool wait) {
   state_ = State::probe;
   forget_in_flight();
   probe_sent_ = wait;
+  probed_at_ = 0;
   asked_ = false;
   ping = false;
   refused = false;
@@ -114,7 +116,7 @@ void FollowerProgress::snapshot_ended(bool ok, Index last, TimeNs now) {
 void FollowerProgress::encode_state(wire::Writer& writer) const {
   writer.u8(static_cast<uint8_t>(state_));
   for (uint64_t number : {match_, next_, snapshot_, round, commit_sent, match_at_tick}) writer.u64(number);
-  for (bool flag : {ping, refused, probe_sent_, asked_}) writer.boolean(flag);
+  for (bool flag : {ping, refused, probe_sent_, repeats_probe(), asked_}) writer.boolean(flag);
   writer.u64(in_flight_.size());
   for (const InFlight& append : in_flight_) writer.u64(append.last);
 }

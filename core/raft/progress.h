@@ -43,6 +43,8 @@ class FollowerProgress {
   // Messages in flight may be lost: find the follower's end again. `wait` for the next heartbeat with it.
   void probe(bool wait);
   void probe_again() { probe_sent_ = false; }
+  // The next append repeats a probe that has no answer yet.
+  bool repeats_probe() const { return state_ == State::probe && probed_at_ == next_; }
   size_t bytes_in_flight() const { return bytes_in_flight_; }
   // The entries after it are to come from the log.
   Index has() const { return state_ == State::snapshot ? snapshot_ : match_; }
@@ -91,6 +93,7 @@ class FollowerProgress {
   Index snapshot_ = 0;
   Index newcomer_until_ = 0;
   TimeNs newcomer_end_ = 0;
+  Index probed_at_ = 0;  // next() at the last probe
   bool probe_sent_ = false;
   bool asked_ = true;  // next() is the log's end or comes from the answer to a probe there
   struct InFlight {
