@@ -186,7 +186,7 @@ def packages(tree: Path, _: int) -> Iterator[Part]:
 RELEASES = "scripts/upgrade_test --list | xargs -n1 scripts/upgrade_test --build-only --release"
 STAGES = [
     Stage("seeds", 11, LAB, seeds),
-    Stage("upgrades", 8, (*PACKAGES, RELEASES), upgrades, parts_at_once=2),
+    Stage("upgrades", 8, ("scripts/setup --long", *PACKAGES, RELEASES), upgrades, parts_at_once=2),
     Stage("torture", 10, LAB, torture),
     Stage("proofs", 12, build("release", "product"), proofs),
     Stage("mutants", 20, build("release", "all"), mutants),
