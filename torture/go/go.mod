@@ -1,6 +1,6 @@
 module torture
 
-go 1.21
+go 1.27
 
 require (
 	aspen v0.0.0

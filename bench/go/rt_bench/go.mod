@@ -1,3 +1,3 @@
 module aspen/bench/rt_bench
 
-go 1.21
+go 1.27

@@ -1,6 +1,6 @@
 module aspen/bench/secrets_load
 
-go 1.26.0
+go 1.27
 
 require aspen v0.0.0
 

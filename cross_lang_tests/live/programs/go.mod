@@ -1,6 +1,6 @@
 module programs
 
-go 1.19
+go 1.27
 
 require aspen v0.0.0
 

@@ -1,6 +1,6 @@
 module programs
 
-go 1.25
+go 1.27
 
 require (
 	aspen v0.0.0
