@@ -1,5 +1,8 @@
 // Quotes prices, and mails the receipts.
-import { ConsoleSpanExporter, NodeTracerProvider, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-node';
+import { context, propagation, trace } from '@opentelemetry/api';
+import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
+import { W3CTraceContextPropagator } from '@opentelemetry/core';
+import { ConsoleSpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace';
 import * as aspen from 'aspen';
 import { interceptor } from 'aspen/otel';
 import { z } from 'zod';
@@ -9,8 +12,10 @@ const CENTS = new Map([['tea', 450], ['cup', 1200]]);
 const Basket = z.object({ product: z.string(), count: z.int().positive() });
 const Receipt = z.object({ order: z.uuid(), total: z.string() });
 
-const provider = new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(new ConsoleSpanExporter())] });
-provider.register();
+const provider = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter: new ConsoleSpanExporter() })] });
+trace.setGlobalTracerProvider(provider);
+context.setGlobalContextManager(new AsyncLocalStorageContextManager());
+propagation.setGlobalPropagator(new W3CTraceContextPropagator());
 
 export const app = new aspen.App({ defaults: '0.5', interceptors: [interceptor()] });
 
