@@ -3,9 +3,9 @@ name: aspen
 channels: [conda-forge, nodefaults]
 dependencies:
   - binutils
-  - gcc >=13
-  - gxx >=13
-  - cmake >=3.25
+  - gcc >=16
+  - gxx >=16
+  - cmake >=4.4
   - ninja
   - make
   - patch
@@ -22,9 +22,9 @@ dependencies:
   - rocksdb >=9.10
   - tomlplusplus >=3.3
   # For the bindings.
-  - go >=1.19
-  - nodejs >=18.18
-  - python >=3.11
+  - go >=1.21  # fetches the toolchain that go.mod names
+  - nodejs >=26
+  - python >=3.14
   # For the engine's tests.
   - gmock >=1.12
-variables: {CC: gcc, CXX: g++}  # not the system's compiler, which has another libstdc++
+variables: {GOTOOLCHAIN: auto, CC: gcc, CXX: g++}  # not the system's compiler, which has another libstdc++

@@ -31,7 +31,7 @@ if(ASPEN_TESTS)
   add_executable(capi_header_test header_test.c header_test_cxx.cc)
   target_include_directories(capi_header_test PRIVATE include)
   target_compile_options(capi_header_test PRIVATE -Wall -Wextra -Werror -pedantic)
-  set_source_files_properties(header_test_cxx.cc PROPERTIES COMPILE_OPTIONS -std=c++20)
+  set_target_properties(capi_header_test PROPERTIES C_STANDARD 99 CXX_STANDARD 20)
   add_test(NAME capi_header COMMAND capi_header_test)
 
   add_custom_target(aspen_test_plugins)

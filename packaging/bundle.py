@@ -78,7 +78,7 @@ class Bundle:
             shutil.copy(RELEASE / "layers/console/licenses.txt", folder / "console-page")
             components += sbom.listed_in(folder / "console-page", "npm")
         if not any(layer.name == "aspen-docs.so" for layer in self.layers):
-            sys.exit("packages: the documents layer was left out; it needs cargo 1.90 or newer")
+            sys.exit("packages: the documents layer was left out; it needs cargo 1.100 or newer")
         shutil.copy(RELEASE / "layers/docs/licenses.txt", folder / "docs-crates")
         sbom.write(folder / "aspen.cdx.json", [*components, *sbom.listed_in(folder / "docs-crates", "cargo")])
         row = "${Package;-32} apt-get source ${source:Package}=${source:Version}\n"

@@ -2,7 +2,7 @@
 if(ASPEN_SANITIZE)
   return()
 endif()
-find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
+find_package(Python3 3.14 REQUIRED COMPONENTS Interpreter)
 add_test(NAME tidy COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tidy
   --only format,dependencies,sites,sizes,white_space,architecture,mutants)
 aspen_long_test(all_headers ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tidy --only headers --all-headers

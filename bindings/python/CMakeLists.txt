@@ -3,7 +3,7 @@
 #
 # The engine is built from the repository, or taken as it is from ASPEN_LIB_DIR (a folder with libaspen.so; a
 # cache or an environment variable).
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 
 # The build backend sets an unset $CXX to the compiler of its Python, so that value is no choice of the user's.
 if(NOT DEFINED CMAKE_CXX_COMPILER)

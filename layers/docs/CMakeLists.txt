@@ -12,15 +12,15 @@ if(docs_cargo)
   execute_process(COMMAND ${docs_cargo} --version OUTPUT_VARIABLE cargo_version ERROR_QUIET)
   string(REGEX MATCH "[0-9]+\\.[0-9]+" cargo_version "${cargo_version}")
 endif()
-if(NOT cargo_version OR cargo_version VERSION_LESS 1.90)
-  message(STATUS "layers/docs is left out: it needs cargo 1.90 or newer")
+if(NOT cargo_version OR (cargo_version VERSION_LESS 1.100 AND NOT rust_target))
+  message(STATUS "layers/docs is left out: it needs cargo 1.100 or newer")
   return()
 endif()
 cmake_path(GET docs_cargo PARENT_PATH cargo_folder)
 set(cargo ${CMAKE_COMMAND} -E env --modify PATH=path_list_prepend:${cargo_folder} ${docs_cargo})
 set(manifest --quiet --locked --manifest-path ${CMAKE_CURRENT_SOURCE_DIR}/shim/Cargo.toml)
 if(rust_target)
-  list(APPEND manifest --target ${rust_target})
+  list(APPEND manifest --target ${rust_target} --ignore-rust-version)  # conda-forge's cross compiler may be older
 endif()
 
 # Lists the crates that are linked, and downloads all that the build needs.

@@ -44,7 +44,8 @@ def test_missing_tools_are_named(in_root):
     in_root("base", f"""
         tar xf /{SDIST} --strip-components=1
         if scripts/build-engine engine 2>output; then exit 1; fi
-        grep 'sudo apt-get install clang-19 cmake .*librocksdb-dev.* lld-19' output
+        grep 'sudo apt-get install clang-19 .*librocksdb-dev.* lld-19' output
+        grep 'needs CMake 4.4 or newer' output
     """)
 
 

@@ -88,7 +88,7 @@ class FrozenTree:
     def _execute(self, part: Part, group: str) -> Outcome:
         log = self._logs / group / f"{part.name}.log"
         log.parent.mkdir(parents=True, exist_ok=True)
-        variables = {"PATH": f"{self.path}/build/go/bin:{os.environ['PATH']}:/usr/local/go/bin"}
+        variables = {"PATH": f"{os.environ['PATH']}:/usr/local/go/bin"}
         # timeout(1) ends the process group at the limit, and also if this process is killed.
         guard = ["setpriv", "--pdeathsig", "TERM", "timeout", "--kill-after=60", str(PART_SECONDS_MAX)]
         with log.open("wb") as output:

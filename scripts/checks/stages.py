@@ -16,8 +16,8 @@ SEEDS_PER_PART = 100
 TORTURE_SECONDS = 300
 FUZZ_SECONDS = 60
 # Besides those of `make test`. docs/reference/packages.md lists them.
-VERSIONS = ("python 3.15", "node 18.18", "node 26")
-VERSIONS_BETWEEN = ("python 3.12", "python 3.13", "python 3.14", "node 22", "node 24")
+VERSIONS = ("python 3.11", "python 3.15", "node 18.18")
+VERSIONS_BETWEEN = ("python 3.12", "python 3.13", "node 22", "node 24")
 PYTEST = "build/venv/bin/python -B -m pytest -q -ra -p no:cacheprovider"
 
 # Long tests that take well over one CPU-minute. The soak runs them whole, and the check runs only the cases named here.

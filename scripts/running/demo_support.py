@@ -102,7 +102,7 @@ def install(go_program: str) -> tuple[str, str, str]:
     os.makedirs(WORK, exist_ok=True)
     environment = {**os.environ, "ASPEN_LIB_DIR": os.path.join(BUILD, "lib"), "PIP_DISABLE_PIP_VERSION_CHECK": "1"}
     screen.say("pip install, npm install and go build")
-    environment["PATH"] += f":/usr/local/go/bin:{ROOT}/build/venv/bin"  # Go's own installer; setup-demo's npm
+    environment["PATH"] += ":/usr/local/go/bin"  # Go's own installer
     program = os.path.join(WORK, os.path.basename(go_program))
     with ThreadPoolExecutor() as pool:
         python, project = pool.submit(install_python, environment), pool.submit(install_node, environment)

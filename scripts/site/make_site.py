@@ -31,7 +31,7 @@ def write_sources(folder: Path) -> None:
 
 
 def main() -> int:
-    os.environ["PATH"] = f"{ROOT}/build/go/bin:{os.environ['PATH']}:/usr/local/go/bin"
+    os.environ["PATH"] = f"{os.environ['PATH']}:/usr/local/go/bin"
     sources, html = TOOLS / "sources", TOOLS / "html"
     for folder in sources, html:
         shutil.rmtree(folder, ignore_errors=True)

@@ -22,7 +22,7 @@ def prefix(tmp_path_factory):
             "go",
             cwd=module,
             timeout=900,
-            PATH=f"{ROOT}/build/go/bin:{os.environ['PATH']}:/usr/local/go/bin",
+            PATH=f"{os.environ['PATH']}:/usr/local/go/bin",
             PKG_CONFIG_PATH=folder / "lib/pkgconfig",
             GOMODCACHE=HOSTS / "go",
             GOPROXY="off",
