@@ -1,5 +1,6 @@
 // Every clock and random source follows the seed or is reported, and synchronous work is not taken for a thread.
 import assert from 'node:assert/strict';
+import { createHook } from 'node:async_hooks';
 import crypto from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -59,7 +60,7 @@ test('synchronous work, real immediates and a first require replay', (t) => simu
 
 for (const [name, body, text] of [
   ['an early setTimeout', () => new Promise((resolve) => early.setTimeout(resolve, 10)), /real timer/],
-  ['an early randomBytes', () => early.randomBytes(8), /real random/],
+  ['an early randomBytes with a callback', () => new Promise((resolve) => early.randomBytes(8, resolve)), /real random/],
   ['a new key', () => crypto.generateKeyPairSync('ed25519'), /real random/],
   ['pbkdf2', () => new Promise((resolve) => crypto.pbkdf2('a', 'b', 1, 8, 'sha256', resolve)), /background thread/],
   ['digest', () => webcrypto.subtle.digest('SHA-256', Buffer.alloc(1)), /background thread/],
@@ -67,3 +68,13 @@ for (const [name, body, text] of [
 ]) {
   test(`reported: ${name}`, (t) => assert.rejects(simulate(t, body, { seeds: '1:none' }), text));
 }
+
+// In Node.js 26.15 the synchronous call makes no async resource, so only its effect can be seen.
+test('reported: an early randomBytes', (t) => {
+  let isVisible = false;
+  const hook = createHook({ init() { isVisible = true; } }).enable();
+  early.randomBytes(8);
+  hook.disable();
+  const body = (simulation) => simulation.note(early.randomBytes(8).toString('hex'));
+  return assert.rejects(simulate(t, body, { seeds: 1 }), isVisible ? /real random/ : /does not replay/);
+});
