@@ -1,4 +1,7 @@
-"""Compares the ticks of random cron expressions with croniter's. docs/guides/jobs.md lists the differences."""
+"""Compares the ticks of random cron expressions with croniter's. docs/guides/jobs.md lists the differences.
+
+The reference stays at version 7, whose rule for a day field that covers every value aspen has released. 8 changed it.
+"""
 
 import random
 from datetime import UTC, datetime, timedelta
