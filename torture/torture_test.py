@@ -344,7 +344,7 @@ with tempfile.TemporaryFile() as file:
 
 
 class SyncDelayTest(unittest.TestCase):
-    SYNCS = ("os.fsync(file)", "os.fdatasync(file)", "os.pwritev(file, [b'x'], 0, os.RWF_DSYNC)")
+    SYNCS = ("os.fsync(file)", "os.fdatasync(file)", "write(RWF_DSYNC)")
 
     def setUp(self) -> None:
         self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -353,9 +353,13 @@ class SyncDelayTest(unittest.TestCase):
     def start(self, launcher: list[str], sync: str) -> subprocess.Popen[bytes]:
         """Returns after a plain write, which must not wait. The process then prints the duration of `sync`."""
         code = f"""
-import os, time
-file = os.memfd_create("data")
-print(os.pwritev(file, [b"x"], 0), flush=True)
+import ctypes, os, time
+RWF_DSYNC = 2  # a Python that was built for an old glibc lacks it, and pwritev2
+file = os.open({str(self.directory)!r}, os.O_TMPFILE | os.O_WRONLY)
+vector = (ctypes.c_char_p * 2)(b"x", 1)
+def write(flags):
+    return ctypes.CDLL(None).pwritev2(file, vector, 1, ctypes.c_long(0), flags)
+print(write(0), flush=True)
 began = time.monotonic()
 {sync}
 print(time.monotonic() - began)
