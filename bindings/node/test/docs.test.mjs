@@ -164,7 +164,7 @@ test('compaction keeps the changes that arrive meanwhile, and those that wait', 
   const compacting = (async () => { for (; writing; ++compactions) await compactor.compact(slow); })();
   const docs = await Promise.all([first, second].map(async (document, seed) => {
     const roll = dice(seed);
-    let [doc, change] = [A.clone(base), undefined];
+    let doc = A.clone(base), change;
     for (let i = 0; i < 60; ++i) {
       [doc, change] = type(doc, roll);
       await document.apply(change, slow);

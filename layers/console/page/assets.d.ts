@@ -3,3 +3,6 @@ declare module '*.svg' {
   const url: string;
   export default url;
 }
+
+// It collects the style sheets that are imported.
+declare module '*.css';

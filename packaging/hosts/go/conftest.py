@@ -6,7 +6,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from host_support import HOSTS, ROOT, package, run
+from host_support import HOSTS, package, run
 from native_support import unpacked
 
 
