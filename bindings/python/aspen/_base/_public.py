@@ -37,5 +37,5 @@ def publish(thing: Any, public: str) -> None:
     if isinstance(thing, type):
         resolve_annotations(thing, public)
         if "__firstlineno__" in vars(thing):  # Python drops it on a move, but not from a class that has a metaclass
-            del thing.__firstlineno__
+            delattr(thing, "__firstlineno__")
     thing.__module__ = public
