@@ -33,6 +33,7 @@ if(failed)
   message(FATAL_ERROR "${advice}")
 endif()
 project(aspen_python LANGUAGES CXX)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # which needs clang-scan-deps, and prevents the unity build
 find_package(Python COMPONENTS Interpreter Development.Module)
 if(NOT Python_Development.Module_FOUND)
   message(FATAL_ERROR "aspen: Python's headers are missing. On Debian or Ubuntu, run:\n    sudo apt-get install python3-dev")
