@@ -9,7 +9,7 @@ from typing import Any
 from job_load import report
 from ports import free_port
 
-aiohttp, granian, restate = map(import_module, ("aiohttp", "granian.server.embed", "restate"))
+aiohttp, granian, restate = map(import_module, ("aiohttp", "granian.server.embed.asyncio", "restate"))
 
 Post = Callable[[str, object], Awaitable[Any]]  # takes a path and a body
 
